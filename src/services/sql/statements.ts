@@ -162,7 +162,7 @@ class Conversation {
           // The child makes the next piece while the caller takes this one, and then waits.
           engine.send({ value: undefined });
           const { type, value } = message;
-          await this.#emit(type === 'columns' ? { type, columns: value } : { type, bytes: asBuffer(value) });
+          await this.#emit(type === 'columns' ? { type, ...value } : { type, bytes: asBuffer(value) });
           continue;
         }
         try {

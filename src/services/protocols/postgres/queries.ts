@@ -46,6 +46,8 @@ export class Queries {
   readonly #sql: SqlEngine;
   readonly #authorization: string | undefined;
   readonly #facts: () => SessionFacts;
+  /** A session gets each warning about the dialect once, because its user may mean the difference. */
+  readonly #warned = new Set<string>();
 
   constructor(sql: SqlEngine, authorization: string | undefined, facts: () => SessionFacts) {
     this.#sql = sql;
@@ -74,7 +76,14 @@ export class Queries {
   ): AsyncGenerator<SqlEvent, void, void> {
     const context = { authorization: this.#authorization, signal };
     const statement = this.#statement(text, parameters);
-    yield* this.#sql.execute({ ...statement, ...how }, context);
+    for await (const event of this.#sql.execute({ ...statement, ...how }, context)) {
+      if (event.type !== 'columns') yield event;
+      else {
+        const fresh = [...new Set(event.warnings)].filter((warning) => !this.#warned.has(warning));
+        for (const warning of fresh) this.#warned.add(warning);
+        yield { ...event, notices: [...(event.notices ?? []), ...fresh] };
+      }
+    }
   }
 
   #statement(text: string, given: readonly Parameter[]): Statement {

@@ -10,7 +10,13 @@ import type { ChildOptions, Job, JobOutcome } from '../common/messages.js';
 import { tableColumns } from '../common/sql.js';
 import type { StatementDescription, Execution, Parameter, SessionFacts, Statement, TableName } from '../common/sql.js';
 import { respelled } from '../dialect/spelling.js';
-import { catalogDefinitionsOf, isOfCatalog, needsTranslation, translated } from '../dialect/translate.js';
+import {
+  catalogDefinitionsOf,
+  isOfCatalog,
+  needsTranslation,
+  translated,
+  warningsOfDuckdb,
+} from '../dialect/translate.js';
 import { encoderOf } from '../encoding/encoders.js';
 import { clausesOf } from '../reduction/reads.js';
 import { reservedPrefix, rewritten, scanFunctionName } from '../reduction/rewrite.js';
@@ -105,6 +111,7 @@ class Run {
   readonly #session: SessionFacts | undefined;
   /** The types of parameters by their numbers, for those that DuckDB leaves open, as in `seq / $1`. */
   readonly #wanted = new Map<number, string>();
+  #warnings: readonly string[] = [];
   #root: SqlNode = {};
   #isOnCatalog = false;
   #uses: readonly TableUse[] = [];
@@ -137,6 +144,7 @@ class Run {
     const tokens = session === undefined ? [] : tokenizeSql(this.text);
     const isOfPostgres = session !== undefined && needsTranslation(tokens, session.settings.get('dialect'));
     if (isOfPostgres) this.text = respelled(tokens);
+    else this.#warnings = warningsOfDuckdb(tokens, session?.settings.get('dialect'));
     this.#root = await database.parse(this.text);
     const isList = isShowTables(this.#root);
     await this.#replace(
@@ -146,6 +154,7 @@ class Run {
       this.isTranslated = true;
       const root = translated(this.#root, tokens, parameters);
       for (const { identifier, wanted } of nodesOf(root)) if (wanted) this.#wanted.set(Number(identifier), wanted);
+      this.#warnings = nodesOf(root).flatMap(({ warning }) => warning ?? []);
       await this.#replace(await database.textOf(root));
     }
     requireReadOnly(this.#root);
@@ -234,10 +243,8 @@ class Run {
       .map((type, index) => ({ name: result.columnName(index), type, typeName: this.#resultType(nameOf(type)) }));
     const encoder = encoderOf(encoding, columns);
     if (!this.#hasSentColumns) {
-      ask(
-        'columns',
-        columns.map(({ name, typeName }) => ({ name, type: typeName })),
-      );
+      const described = columns.map(({ name, typeName }) => ({ name, type: typeName }));
+      ask('columns', { columns: described, warnings: this.#warnings });
       if (encoder.header !== undefined) ask('rows', encoder.header);
     }
     this.#hasSentColumns = true;

@@ -69,7 +69,7 @@ export interface ChildRequests {
   open(scan: TableScanRequest): number;
   /** Returns undefined at the end of the scan. */
   next(scan: number): ScanPage | undefined;
-  columns(columns: readonly SqlColumn[]): void;
+  columns(head: { readonly columns: readonly SqlColumn[]; readonly warnings: readonly string[] }): void;
   rows(bytes: Uint8Array): void;
 }
 

@@ -82,7 +82,13 @@ export interface StatementDescription {
 /** Apart from `progress`, `columns` comes first. `done` comes last. */
 export type SqlEvent =
   | { readonly type: 'progress'; readonly progress: SqlProgress }
-  | { readonly type: 'columns'; readonly columns: readonly SqlColumn[]; readonly notices?: readonly string[] }
+  | {
+      readonly type: 'columns';
+      readonly columns: readonly SqlColumn[];
+      readonly notices?: readonly string[];
+      /** These say where the result may differ from PostgreSQL's. Only a statement of a session has any. */
+      readonly warnings?: readonly string[];
+    }
   /** `bytes` always holds whole rows. */
   | { readonly type: 'rows'; readonly bytes: Buffer }
   | { readonly type: 'done'; readonly stats: SqlStats; readonly gaps: readonly Gap[] };

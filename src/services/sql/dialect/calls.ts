@@ -29,7 +29,15 @@ import {
   withOperands,
 } from './nodes.js';
 import { groupCountOf, parsingFormatOf, regexpOfSimilar, timeFormatOf } from './patterns.js';
-import { extracting, flagged, captureOperands, regexp, requireFlags, separator } from './regexp-operands.js';
+import {
+  extracting,
+  flagged,
+  captureOperands,
+  convertedPattern,
+  regexp,
+  requireFlags,
+  separator,
+} from './regexp-operands.js';
 import { jsonOperators, writtenMark } from './spelling.js';
 
 /** A rule returns undefined to leave the call unchanged. `operands` holds all operands, including `first` and `second`. */
@@ -145,6 +153,14 @@ const alike: Rule = (_, __, operands, node) => {
   return withOperands(node, ...operands.map((each) => coerced(each, kind)));
 };
 
+/** DuckDB ignores the nulls among the wanted elements, which no array contains in PostgreSQL. */
+const hasAll: Rule = (all, wanted, operands, node) => {
+  const kind = commonKind(operands.map(kindOf));
+  return isArray(kind)
+    ? macro('has_all', coerced(all, kind), coerced(wanted, kind))
+    : alike(all, wanted, operands, node);
+};
+
 /** Beside a constant, DuckDB cannot choose the type of a parameter. A fraction beside an integer is left to child/fractions.ts. */
 function typedBeside(node: SqlNode, other: SqlNode): SqlNode {
   if (node.class !== 'PARAMETER' || kindOf(node) !== 'literal' || other.class !== 'CONSTANT') return node;
@@ -182,7 +198,7 @@ const inJson = (node: SqlNode): SqlNode => (kindOf(node) === 'timestamp' ? macro
 const rules = new Map(
   Object.entries<Rule>({
     ...each('+ *', arithmetic),
-    ...each('% && <@ greatest least nullif', alike),
+    ...each('% && greatest least nullif', alike),
     '-': (left, right, operands, node) =>
       kindOf(left) === 'date' && kindOf(right) === 'literal'
         ? withOperands(node, left, cast(right, 'DATE'))
@@ -199,14 +215,17 @@ const rules = new Map(
     },
     '||': concatenation,
     '@>': (left, right, operands, node) =>
-      kindOf(left) === 'json' ? containment(left, right) : alike(left, right, operands, node),
+      kindOf(left) === 'json' ? containment(left, right) : hasAll(left, right, operands, node),
+    '<@': (left, right, operands, node) => hasAll(right, left, operands, node),
     ...each<Rule>('-> ->>', (json, key, _, node) => jsonField(node, json, key)),
     ...each<Rule>('#> #>> ?| ?&', (json, keys, _, node) =>
       macro(node.function_name ?? '', json, coerced(keys, 'text[]')),
     ),
-    ...each<Rule>('json_extract_path jsonb_extract_path', (json, _, [, ...keys]) => jsonPath('#>', json, keys)),
-    ...each<Rule>('json_extract_path_text jsonb_extract_path_text', (json, _, [, ...keys]) =>
-      jsonPath('#>>', json, keys),
+    ...each<Rule>('json_extract_path jsonb_extract_path', (json, _, [, ...keys], node) =>
+      jsonPath(node, '#>', json, keys),
+    ),
+    ...each<Rule>('json_extract_path_text jsonb_extract_path_text', (json, _, [, ...keys], node) =>
+      jsonPath(node, '#>>', json, keys),
     ),
     ...each<Rule>('json_agg jsonb_agg', (value, _, __, node) =>
       macro(
@@ -231,7 +250,7 @@ const rules = new Map(
       return call(
         'regexp_full_match',
         text,
-        converted(pattern, 'A pattern', (each) => regexpOfSimilar(each, character ?? '')),
+        convertedPattern(pattern, (each) => regexpOfSimilar(each, character ?? '')),
       );
     },
     regexp_matches: (text, pattern, [, , ...flags], node) => withOperands(node, text, regexp(pattern), ...flags),

@@ -166,6 +166,8 @@ export function translateCast(node: SqlNode): SqlNode {
     }
     case 'bytea':
       return from === 'literal' ? withKind(toBytes(child), to) : of(child);
+    case 'timestamp':
+      return of(from === 'text' && /tz$|zone$/.test(name) ? macro('with_fixed_zone', child) : child);
     default:
       return of(name === 'time' && from === 'timestamp' ? cast(child, 'TIMESTAMP') : child);
   }

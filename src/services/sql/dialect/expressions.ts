@@ -1,8 +1,8 @@
 /** Translates one expression whose operands are translated already. */
 import { translateCall } from './calls.js';
 import { coerced, translateCast } from './casts.js';
-import { arrayOf, commonKind, elementOf, isArray, kindOf, settled, withKind, type SqlKind } from './kinds.js';
-import { call, cast, integerLiteralOf, macro, operandsOf, string, unsupported, withOperands } from './nodes.js';
+import { arrayOf, commonKind, elementOf, isArray, isWhole, kindOf, settled, withKind, type SqlKind } from './kinds.js';
+import { call, cast, integerLiteralOf, macro, operandsOf, string, unsupported, warned, withOperands } from './nodes.js';
 import type { SqlNode } from '../syntax/tree.js';
 
 function kindOfConstant({ literal }: SqlNode): SqlKind {
@@ -26,6 +26,10 @@ export function requireOrdered(node: SqlNode): void {
   if (kindOf(node) === 'json') throw unsupported('An order of JSON values', 'Take the value with ->> and cast it.');
 }
 
+const isNumber = (kind: SqlKind): boolean => isWhole(kind) || kind === 'numeric' || kind === 'float';
+const textAsNumber =
+  "PostgreSQL refuses to compare text with a number. Here the text is converted, so '05' equals 5. Write a cast or quotes to say what you mean.";
+
 /** Converts operands to the form in which they are compared. */
 function comparable(operands: readonly SqlNode[], type = ''): SqlNode[] {
   const [first = {}, second] = operands;
@@ -33,16 +37,22 @@ function comparable(operands: readonly SqlNode[], type = ''): SqlNode[] {
   if (operands.length === 2 && isProcedure(first) && integerLiteralOf(second) === 0)
     return [call('ifnull', first, string('-')), string('-')];
   const kind = commonKind(operands.map(kindOf));
-  if (kind !== 'json') return operands.map((each) => coerced(each, kind));
+  const isMixed = kind === 'text' && operands.some((each) => isNumber(kindOf(each)));
+  if (kind !== 'json') return operands.map((each) => warned(coerced(each, kind), isMixed && textAsNumber));
   if (/THAN|BETWEEN/.test(type)) operands.forEach(requireOrdered);
   // A text operand is left alone, because comparing it with JSON has a meaning only in DuckDB.
-  return operands.map((each) => (kindOf(each) === 'text' ? each : call('json_normalize', each)));
+  return operands.map((each) => (kindOf(each) === 'text' ? each : macro('comparable_json', each)));
 }
+
+const nullInRow =
+  'Unlike in PostgreSQL, null counts as the largest value where a row is ordered against a subquery. Compare the fields one by one.';
 
 function subquery(node: SqlNode): SqlNode {
   const query = node.subquery?.node ?? {};
   const [first = {}] = query.select_list ?? [];
   if (node.subquery_type === 'SCALAR') return withKind(node, settled(kindOf(first)));
+  if (node.child?.function_name === 'row' && node.comparison_type?.includes('THAN'))
+    return warned(withKind(node, 'boolean'), nullInRow);
   // The parser makes `ANY(x)` into `ANY(SELECT unnest(x))`.
   const [list] = first.function_name === 'unnest' ? operandsOf(first) : [];
   if (list?.written === undefined) return withKind(node, 'boolean');

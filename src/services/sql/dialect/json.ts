@@ -1,6 +1,6 @@
 /** The operators of JSON. */
 import { kindOf } from './kinds.js';
-import { call, converted, knownText, macro, string, unsupported, withOperands } from './nodes.js';
+import { call, converted, knownText, macro, string, unsupported, warned, withOperands } from './nodes.js';
 import type { SqlNode } from '../syntax/tree.js';
 
 /** DuckDB's paths `$.a` and `$[0]` stay paths. Its other notations would hide keys such as `$id`, `/health` or `*`. */
@@ -9,16 +9,22 @@ const pathOf = (keys: readonly string[]): string =>
   `$${keys.map((key) => `."${key.replace(/["\\]/g, '\\$&')}"`).join('')}`;
 const pointerOf = (key: string): string => `/${key.replaceAll('~', '~0').replaceAll('/', '~1')}`;
 
+const isPath = (key: SqlNode | undefined): boolean => /^\$[.[]/.test(knownText(key) ?? '');
+const takenForPath =
+  "A key that begins with $. or $[ is a path here, unlike in PostgreSQL. To read a key of that name, write #> ARRAY['KEY'].";
+
 /** Translates `->` and `->>`. */
 export function jsonField(node: SqlNode, json: SqlNode, key: SqlNode): SqlNode {
-  const path = isMisread(knownText(key) ?? 'plain') ? converted(key, 'A key', pointerOf) : key;
+  const path = isMisread(knownText(key) ?? 'plain')
+    ? converted(key, 'A key', pointerOf)
+    : warned(key, isPath(key) && takenForPath);
   return node.function_name === '->' ? call('json_extract', json, path) : withOperands(node, json, path);
 }
 
-/** Returns undefined for a call with one of DuckDB's paths. */
-export const jsonPath = (operator: string, json: SqlNode, keys: readonly SqlNode[]): SqlNode | undefined =>
-  keys.length === 1 && /^\$[.[]/.test(knownText(keys[0]) ?? '')
-    ? undefined
+/** A call with one of DuckDB's paths stays as it is. */
+export const jsonPath = (node: SqlNode, operator: string, json: SqlNode, keys: readonly SqlNode[]): SqlNode =>
+  keys.length === 1 && isPath(keys[0])
+    ? warned(node, takenForPath)
     : macro(operator, json, call('list_value', ...keys));
 
 /** Returns the query for `jsonb_each` and its relatives. DuckDB's own `json_each` stays as it is. */

@@ -87,16 +87,36 @@ export const functions: ReadonlyMap<string, MacroBody> = new Map(
   }),
 );
 
+/** DuckDB takes these abbreviations for regions, which have summer time or lie elsewhere. */
+const offsetsOfZones = Object.entries({
+  ...{ WET: '+00', BST: '+01', CET: '+01', MET: '+01', EET: '+02' },
+  ...{ ART: '-03', NST: '-03:30', AST: '-04', ACT: '-05', CST: '-06', PST: '-08' },
+})
+  .map(([zone, offset]) => `WHEN ' ${zone}' THEN '${offset}'`)
+  .join(' ');
+
 /** Only translated statements call these macros. */
 const parts: Readonly<Record<string, MacroBody>> = {
   instead_of: 'CASE WHEN _1 IS NOT NULL THEN _2 END',
   // DuckDB would round a fraction. The appended words make the cast fail, and appear in its error.
   whole_number: `CASE WHEN regexp_matches(_1, '^[\\d\\s+-]*[.eE][\\d\\s+eE-]*$') THEN _1 || ' (not an integer: cast it to numeric)' ELSE _1 END`,
-  float_text: `regexp_replace(CASE WHEN isinf(_1) THEN replace(_1::VARCHAR, 'inf', 'Infinity') WHEN isnan(_1) THEN 'NaN'
-    ELSE _1::VARCHAR END, '\\.0$', '')`,
+  // PostgreSQL writes an exponent sooner than DuckDB, with the fewest digits that give the number back.
+  float_text: once(
+    '_1',
+    `regexp_replace(CASE WHEN isinf(_x) THEN replace(_x::VARCHAR, 'inf', 'Infinity') WHEN isnan(_x) THEN 'NaN'
+    WHEN abs(_x) >= CASE typeof(_x) WHEN 'FLOAT' THEN 1e6 WHEN 'DOUBLE' THEN 1e15 END AND abs(_x) < 1e16
+    THEN list_filter(list_transform(range(17), lambda _p: printf('%.' || _p || 'e', _x::DOUBLE)), lambda _t: cast_to_type(_t, _x) = _x)[1]
+    ELSE _x::VARCHAR END, '\\.0$', '')`,
+  ),
   numeric_text: `if(typeof(_1) IN ('DOUBLE', 'DECIMAL(38,12)', 'DECIMAL(38,24)'),
     regexp_replace(_1::VARCHAR, '\\.0*$|(\\.\\d*[1-9])0+$', '\\1'), _1::VARCHAR)`,
-  interval_text: "replace(_1::VARCHAR, 'month', 'mon')",
+  // PostgreSQL writes a plural after -1, and a plus after a negative part.
+  interval_text: `regexp_replace(regexp_replace(replace(_1::VARCHAR, 'month', 'mon'), '-1 (year|mon|day)\\b', '\\0s', 'g'),
+    '(-\\d+ [a-z]+ )(\\d)', '\\1+\\2', 'g')`,
+  // The first alternative passes over strings, and the second makes 1 of 1.0.
+  comparable_json: `regexp_replace(json_normalize(_1)::VARCHAR, '("(?:[^"\\\\]|\\\\.)*")|(\\d)\\.0\\b', '\\1\\2', 'g')`,
+  has_all: 'CASE WHEN _1 IS NOT NULL THEN list_has_all(_1, _2) AND list_count(_2) = len(_2) END',
+  with_fixed_zone: once('rtrim(_1)', `coalesce(left(_x, -4) || CASE upper(right(_x, 4)) ${offsetsOfZones} END, _x)`),
   boolean_letter: 'left(_1::VARCHAR, 1)',
   bytea_text: "'\\x' || lower(hex(_1))",
   array_text: `'{' || substr(list_reduce(list_transform(_1::VARCHAR[], lambda _e: CASE WHEN _e IS NULL THEN 'NULL'

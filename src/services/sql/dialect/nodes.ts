@@ -10,6 +10,9 @@ export const macroPrefix = 'logboom_';
 export const unsupported = (what: string, advice: string): LogboomError =>
   invalidStatement(`${what} is not supported. ${advice}`, 'Not implemented');
 
+/** Attaches a warning for a construct whose result may differ from PostgreSQL's, but which statements rely on. */
+export const warned = (node: SqlNode, warning: string | false): SqlNode => (warning ? { ...node, warning } : node);
+
 const constant = (kind: string, text: string): SqlNode => ({
   class: 'CONSTANT',
   type: 'VALUE_CONSTANT',

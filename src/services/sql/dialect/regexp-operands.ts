@@ -1,5 +1,5 @@
 /** The patterns and flags in calls of the functions on regular expressions. */
-import { converted, integer, knownText, macro, unsupported } from './nodes.js';
+import { converted, integer, knownText, macro, unsupported, warned } from './nodes.js';
 import { re2PatternOf } from './patterns.js';
 import type { SqlNode } from '../syntax/tree.js';
 import { findsMatch } from './regexp-automaton.js';
@@ -13,8 +13,18 @@ import {
   type PostgresRegexp,
 } from './regexp-tree.js';
 
+const asciiBoundaries =
+  'Unlike in PostgreSQL, \\y and \\Y take a letter beyond ASCII for no part of a word. For such text, write (^|\\W) and (\\W|$).';
+const ambiguousGroups =
+  'The groups of the pattern may divide a match in another way than in PostgreSQL. Avoid a group within a repetition or an alternative, and alternatives that overlap.';
+
+export function convertedPattern(pattern: SqlNode, convert: (text: string) => string): SqlNode {
+  const hasBoundary = /\\y/i.test((knownText(pattern) ?? '').replaceAll('\\\\', ''));
+  return warned(converted(pattern, 'A pattern', convert), hasBoundary && asciiBoundaries);
+}
+
 export const regexp = (pattern: SqlNode): SqlNode =>
-  knownText(pattern) === undefined ? macro('dot_matches_all', pattern) : converted(pattern, 'A pattern', re2PatternOf);
+  knownText(pattern) === undefined ? macro('dot_matches_all', pattern) : convertedPattern(pattern, re2PatternOf);
 
 export function requireFlags(flags: SqlNode | undefined, known: RegExp): void {
   const text = flags === undefined ? '' : knownText(flags);
@@ -25,7 +35,7 @@ export function requireFlags(flags: SqlNode | undefined, known: RegExp): void {
 /** Returns the pattern with its flags embedded. */
 export function flagged(pattern: SqlNode, flags: SqlNode | undefined): SqlNode {
   requireFlags(flags, /^i?$/);
-  return converted(pattern, 'A pattern', (text) => withCase(text, flags));
+  return convertedPattern(pattern, (text) => withCase(text, flags));
 }
 
 const ignoresCase = (flags: SqlNode | undefined): boolean => /i[^c]*$/.test(knownText(flags) ?? '');
@@ -42,22 +52,22 @@ export function extracting(
   uses: { isRepeated: boolean; hasGroups?: boolean },
 ): SqlNode {
   if (knownText(pattern) === undefined) return regexp(pattern);
-  return converted(pattern, 'A pattern', (text) => {
-    if (uses.isRepeated) requireNoEmptyMatch(text);
-    const matching = matchingOf(text, ignoresCase(flags));
-    if (uses.hasGroups === true && matching.ofGroups !== undefined) throw ambiguous(text);
-    return withCase(matching.pattern, flags);
-  });
+  const text = knownText(pattern) ?? '';
+  if (uses.isRepeated) requireNoEmptyMatch(text);
+  const matching = matchingOf(text, ignoresCase(flags));
+  if (uses.hasGroups === true && matching.ofGroups !== undefined) throw ambiguous(text);
+  const result = convertedPattern(pattern, () => withCase(matching.pattern, flags));
+  return warned(result, uses.hasGroups === true && mayDivideOtherwise(matching.pattern, flags) && ambiguousGroups);
 }
 
 /** Returns the text from which to take groups, and the pattern that captures them. */
 export function captureOperands(text: SqlNode, pattern: SqlNode, flags?: SqlNode): [SqlNode, SqlNode] {
   requireFlags(flags, /^i?$/);
   const { pattern: whole, ofGroups } = matchingOf(knownText(pattern) ?? '', ignoresCase(flags));
-  const inPlace = (other: string): SqlNode => converted(pattern, 'A pattern', () => withCase(other, flags));
-  return ofGroups === undefined
-    ? [text, inPlace(whole)]
-    : [macro('regexp_group', text, inPlace(whole), integer(0)), inPlace(ofGroups)];
+  const inPlace = (other: string): SqlNode => convertedPattern(pattern, () => withCase(other, flags));
+  const source = ofGroups === undefined ? text : macro('regexp_group', text, inPlace(whole), integer(0));
+  const capturing = ofGroups ?? whole;
+  return [source, warned(inPlace(capturing), mayDivideOtherwise(capturing, flags) && ambiguousGroups)];
 }
 
 export function separator(pattern: SqlNode, flags: SqlNode | undefined): SqlNode {
@@ -130,6 +140,25 @@ function matchingOf(pattern: string, ignoresCase: boolean): Matching {
   const uniform = orders.map((each) => withGreed(each, wanted)).find(fits);
   if (uniform === undefined) throw ambiguous(pattern);
   return { pattern: options + regexpText(uniform), ofGroups: `${options}^(?:${regexpText(sorted)})$` };
+}
+
+const hasCapture = (node: PostgresRegexp): boolean =>
+  regexpNodesOf(node).some(({ type, text }) => type === 'group' && text === '(');
+
+/** PostgreSQL gives each group its longest or shortest match too, and has its own rules for a group in a repetition or an alternative. */
+function mayDivideOtherwise(pattern: string, flags: SqlNode | undefined): boolean {
+  const root = parsePostgresRegexp(pattern);
+  if (root === undefined || !hasCapture(root)) return false;
+  const isCaseless = ignoresCase(flags) || /^\(\?[a-z]*i/.test(pattern);
+  const missesOwnMatch = (node: PostgresRegexp): boolean =>
+    !findsMatch(node, preferenceOf(node) ?? 'longest', isCaseless);
+  return regexpNodesOf(root).some((node) => {
+    if (node.type === 'repeat') return (node.max > 1 && hasCapture(node)) || missesOwnMatch(node);
+    if (node.type !== 'group') return false;
+    return (
+      (node.branches.length > 1 && node.branches.flat().some(hasCapture)) || (node !== root && missesOwnMatch(node))
+    );
+  });
 }
 
 /** Where all matches are used, RE2 and PostgreSQL disagree about an empty match that follows another match. */

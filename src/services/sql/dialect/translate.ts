@@ -26,6 +26,16 @@ export const needsTranslation = (tokens: readonly SqlToken[], dialect: string | 
     return catalogColumns.has(name) || (name !== 'user' && bareFunctions.includes(name));
   });
 
+/** Returns the warnings for a statement that is not translated. */
+export function warningsOfDuckdb(tokens: readonly SqlToken[], dialect: string | undefined): string[] {
+  if (dialect !== 'auto') return [];
+  const divides = tokens.some(({ text }) => text === '/');
+  const difference = divides ? '7 / 2 is 3.5' : "some results differ from PostgreSQL's";
+  return [
+    `The statement has DuckDB's own syntax, so it runs in that dialect, where ${difference}. To choose yourself, SET dialect = postgres or SET dialect = duckdb.`,
+  ];
+}
+
 /** @throws LogboomError SQL_INVALID */
 export function translated(root: SqlNode, tokens: readonly SqlToken[], parameters: readonly Parameter[]): SqlNode {
   const quotedNames = new Set(tokens.flatMap(({ kind, value }) => (kind === 'quoted' ? [value] : [])));

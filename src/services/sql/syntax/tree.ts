@@ -68,6 +68,7 @@ export interface SqlNode {
   readonly case_checks?: readonly { readonly then_expr: SqlNode }[];
   readonly else_expr?: SqlNode;
   readonly subquery_type?: string;
+  readonly comparison_type?: string;
   readonly relation_name?: string;
   readonly columns?: boolean;
 
@@ -82,6 +83,8 @@ export interface SqlNode {
   /** The string or parameter that an array was made from. */
   readonly written?: () => SqlNode;
   /** Both forms of a `regclass` or the like. */
+  /** Says how the expression's result may differ from PostgreSQL's. */
+  readonly warning?: string;
   readonly object?: () => { readonly oid: SqlNode; readonly name: SqlNode };
 }
 
@@ -89,7 +92,7 @@ export interface SqlNode {
 export const serialized = (root: SqlNode, replace: (node: SqlNode) => SqlNode = (node) => node): string =>
   JSON.stringify({ statements: [{ node: root }] }, (key, value: SqlNode | null) => {
     // Locations are dropped, because an unknown one is 2^64 - 1, which a JavaScript number cannot hold.
-    if (key.startsWith('query_location') || ['inferred', 'bound', 'wanted'].includes(key)) return undefined;
+    if (key.startsWith('query_location') || ['inferred', 'bound', 'wanted', 'warning'].includes(key)) return undefined;
     return value?.class === undefined ? value : replace(value);
   });
 

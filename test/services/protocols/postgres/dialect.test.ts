@@ -63,7 +63,7 @@ test('a statement that only DuckDB takes keeps its answer and the names of its c
     "SELECT format('{:.1f}%', 2.5) AS share",
   ];
   const answers = [];
-  for (const sql of statements) answers.push(await client.query(sql));
+  for (const sql of statements) answers.push((await client.query(sql)).filter((each) => !each.startsWith('WARNING')));
   await client.rows('SET dialect = duckdb');
   for (const [index, sql] of statements.entries()) {
     expect.soft(answers[index]?.[0], sql).toMatch(/^columns /);
@@ -74,6 +74,52 @@ test('a statement that only DuckDB takes keeps its answer and the names of its c
   expect(await client.rows(`SELECT line->>'k' LIKE 'a\\_b' FROM (SELECT '{"k": "a_b"}' line)`)).toEqual(['t']);
   await client.rows('SET dialect = postgres');
   expect(await client.rows('SELECT try(7 / 2)')).toEqual(['3']);
+});
+
+test('JSON, arrays, casts to text and time zones give the answers of PostgreSQL', async () => {
+  const client = await logIn((await startPostgresNode()).url, tokens.reader.token);
+  for (const [expressions, row] of [
+    [`'1.0'::jsonb = '1', '[10.0, 1.01]'::jsonb = '[10, 1.01]', '"1.0"'::jsonb = '"1"'`, 't|t|f'],
+    [
+      "ARRAY[1, NULL] @> ARRAY[NULL::int], ARRAY[1, NULL] <@ ARRAY[1], ARRAY[1, NULL] @> '{1}', NULL::int[] @> ARRAY[NULL::int]",
+      'f|f|t|NULL',
+    ],
+    ['(1, NULL::int) IN (SELECT 1, NULL::int), (1, 2) NOT IN (SELECT 1, NULL::int)', 'NULL|NULL'],
+    [
+      "(interval '-1 day 2 hours')::text, (interval '-1 year -1 month 1 day')::text",
+      '-1 days +02:00:00|-1 years -1 mons +1 day',
+    ],
+    ['1e14::float8::text, (-1.5e15)::float8::text, 1234567::float4::text', '100000000000000|-1.5e+15|1.234567e+06'],
+    [
+      "string_agg(to_char(('2024-07-01 12:00:00 ' || zone)::timestamptz, 'HH24'), ' ') FROM unnest('{CET,pst,BST,Europe/Paris}'::text[]) zone",
+      '11 20 11 10',
+    ],
+  ])
+    expect.soft((await client.query(`SELECT ${expressions}`)).slice(1, -2), expressions).toEqual([`row ${row}`]);
+});
+
+test("a session is warned once of each construct whose answer may differ from PostgreSQL's", async () => {
+  const client = await logIn((await startPostgresNode()).url, tokens.reader.token);
+  const warningOf = async (sql: string): Promise<string> => {
+    const answers = await client.query(sql);
+    expect(answers.at(-2), `${sql} ${client.text}`).toMatch(/^SELECT /);
+    return answers.includes('WARNING 01000') ? client.text : '';
+  };
+  const plain = String.raw`regexp_match(line, '^(GET|POST) (\S+)( \d+)?'), line ~ '\\y', line = '5', attributes->>'$id'`;
+  expect(await warningOf(`SELECT 7 / 2, ${plain} FROM web`)).toBe('');
+  for (const [expression, warning] of [
+    ['try(7)', 'runs in that dialect, where some results differ'],
+    ['try(7 / 2)', '7 / 2 is 3.5'],
+    [String.raw`'café' ~ '\ycafé\y'`, 'beyond ASCII'],
+    ["regexp_match('abc', '((a)|(ab))(b?c)')", 'may divide a match'],
+    ["attributes->>'$.a'", 'is a path'],
+    ['(1, NULL::int) < ANY (SELECT 1, 2)', 'largest value'],
+    ['right(line, 3) = 404', 'text with a number'],
+  ]) {
+    const sql = `SELECT ${expression} FROM web WHERE seq = 1`;
+    expect.soft(await warningOf(sql), sql).toContain(warning);
+    expect.soft(await warningOf(sql), sql).toBe('');
+  }
 });
 
 test('the catalog tells nothing of a topic that the token may not read', async () => {

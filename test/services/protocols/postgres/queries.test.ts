@@ -82,7 +82,7 @@ test('COPY only reads, and a statement that is parsed alone has its error at onc
 test('portals and cursors give their rows in parts, and free their turn when they end', async () => {
   const { url } = await startPostgresNode(['--sql-concurrent=1']);
   const [client, other] = [await logIn(url, tokens.reader.token), await logIn(url, tokens.reader.token)];
-  await client.rows('BEGIN');
+  await client.rows('SET dialect = duckdb; BEGIN');
   await client.ask(parse('', 'SELECT range FROM range(5000)'), bind('p', ''), sync);
   const first = await client.ask(execute('p', 3000), sync);
   const rest = await client.ask(execute('p', 3000), execute('p'), sync);
