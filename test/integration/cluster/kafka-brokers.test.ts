@@ -4,6 +4,7 @@ import { createTopics, metadata } from '../../../src/services/protocols/kafka/cl
 import { ErrorCode } from '../../../src/services/protocols/kafka/wire/error-codes.js';
 import { KafkaClient } from '../../services/protocols/kafka/support/kafka-client.js';
 import { produce, textBatch } from '../../services/protocols/kafka/support/record-calls.js';
+import { startKafkaNode } from '../../services/protocols/kafka/support/kafka-node.js';
 import { eventually } from '../../support/patience.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { smallSettings } from '../support/small-settings.js';
@@ -71,4 +72,22 @@ test('brokers are the live nodes with a listener, and each takes a batch beyond 
   for (const { name } of shards) await eventually(() => survivor.streams.get(name, { stale: true }));
   await Promise.all([2, 3].map((id) => cluster.node(id).process.kill()));
   await expect.poll(view).toEqual({ brokers: [`1@${first}`], leaders: [1, 1, 1] });
+});
+
+test('a node whose address leads to another cluster is no broker, and sends its clients to the others', async () => {
+  const advertisedAddress = (await startKafkaNode()).node.addresses.kafka;
+  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1 });
+  const started = cluster.hosts.map((host, index) =>
+    host.spawn({ kafka: { enabled: true, port: 0, ...(index === 0 && { advertisedAddress }) } }),
+  );
+  const addresses = await Promise.all(
+    started.map(async (process) => String((await process.logged('the node serves'))['kafka'])),
+  );
+  await cluster.ready();
+  for (const address of addresses.slice(0, 2)) {
+    const client = await KafkaClient.connect(address);
+    await expect
+      .poll(() => client.call(metadata, { topics: [] }))
+      .toMatchObject({ brokers: [{ nodeId: 2 }, { nodeId: 3 }], controllerId: 2 });
+  }
 });

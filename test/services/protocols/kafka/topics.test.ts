@@ -1,7 +1,8 @@
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { ShardSync } from '../../../../src/server/api/topics/shard-sync.js';
 import { TopicChanges } from '../../../../src/server/api/topics/topic-changes.js';
+import { AddressCheck } from '../../../../src/services/protocols/kafka/cluster/address-check.js';
 import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { describeTopic } from '../../../../src/services/protocols/kafka/cluster/metadata.js';
 import { topicIdOf } from '../../../../src/services/protocols/kafka/cluster/topics.js';
@@ -64,6 +65,9 @@ test.each([
   ['--kafka-advertised-address=[2001:db8::1]:9092', '2001:db8::1', 9092],
   ['--advertised-addresses=localhost:7400', 'localhost', undefined],
 ])('with %s the broker is at %s', async (flag, host, givenPort) => {
+  // These addresses are not the test's, so the node must not probe them.
+  const spies = (['run', 'refresh'] as const).map((name) => vi.spyOn(AddressCheck.prototype, name).mockResolvedValue());
+  onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
   const { node, connect } = await startKafkaNode([flag]);
   const port = givenPort ?? Number(node.addresses.kafka?.split(':')[1]);
   expect((await (await connect()).call(metadata, { topics: [] })).brokers).toMatchObject([{ host, port }]);

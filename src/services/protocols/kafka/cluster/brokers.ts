@@ -2,6 +2,10 @@
 import type { AgreedSettings } from '../../../../server/api/for-protocols.js';
 import { listenerAddress, type Configuration } from '../../../../server/config/index.js';
 import { formatAddress, reachableAddress } from '../../../../lib/platform/listen.js';
+import { LogboomError } from '../../../../lib/base/errors.js';
+import { AddressCheck } from './address-check.js';
+import { probeCluster } from './address-probe.js';
+import type { ListenerParts } from '../../common/listener.js';
 import type { Broker, Brokers } from '../wire/handler.js';
 
 /** This node's view of its cluster, any part of which may be stale. */
@@ -16,27 +20,46 @@ export interface KafkaCluster {
   placementOf(stream: string): { readonly leader: number | undefined; readonly replicas: readonly number[] };
 }
 
-export class BrokerDirectory implements Brokers {
-  readonly #cluster: KafkaCluster;
-  readonly #configuration: Configuration;
-  #self: Broker;
+type BrokerDirectoryParts = Pick<ListenerParts, 'configuration' | 'environment' | 'tls'> & {
+  readonly cluster: KafkaCluster;
+};
 
-  constructor(cluster: KafkaCluster, configuration: Configuration) {
-    this.#cluster = cluster;
-    this.#configuration = configuration;
-    this.#self = { id: configuration.nodeId, host: '', port: -1 };
+export class BrokerDirectory implements Brokers {
+  readonly #parts: BrokerDirectoryParts;
+  #self: Broker;
+  #check: AddressCheck | undefined;
+  /** This is set while the advertised address leads to another cluster. */
+  #refusal: LogboomError | undefined;
+  #hasReported = false;
+
+  constructor(parts: BrokerDirectoryParts) {
+    this.#parts = parts;
+    this.#self = { id: parts.configuration.nodeId, host: '', port: -1 };
   }
 
   /** @param port where the listener listens */
   announce(port: number): void {
-    const address = advertisedAddress(this.#configuration, port);
-    this.#cluster.addresses.own = address;
+    const { cluster, configuration, environment, tls } = this.#parts;
+    const listening = reachableAddress(listenerAddress(configuration, 'kafka').host, port);
+    const address = configuredAddress(configuration, port) ?? listening;
     this.#self = brokerAt(this.#self.id, address);
+    if (address === listening) {
+      cluster.addresses.own = address;
+      return;
+    }
+    this.#check = new AddressCheck({
+      clock: environment.clock,
+      clusterId: () => cluster.id(),
+      probe: (signal) => probeCluster(this.#self, tls?.options(), signal),
+      onVerdict: (isForeign) => this.#adopt(address, isForeign),
+    });
+    this.#check.run();
   }
 
   /** Makes other nodes stop sending clients here. */
   withdraw(): void {
-    this.#cluster.addresses.own = '';
+    this.#check?.stop();
+    this.#parts.cluster.addresses.own = '';
   }
 
   self(): Promise<Broker> {
@@ -47,19 +70,44 @@ export class BrokerDirectory implements Brokers {
     return (await this.live()).find(({ id }) => id === Number(nodeId));
   }
 
-  /** Returns the live brokers, sorted by id. This node is always one of them. */
+  /**
+   * Returns the live brokers, sorted by id. This node is one of them, unless its address leads to another cluster.
+   *
+   * @throws LogboomError CONFIGURATION_INVALID if none is left
+   */
   async live(): Promise<Broker[]> {
-    const others = [...(await this.#cluster.addresses.others())].map(([id, address]) => brokerAt(id, address));
-    return [this.#self, ...others].sort((one, other) => one.id - other.id);
+    const [addresses] = await Promise.all([this.#parts.cluster.addresses.others(), this.#check?.refresh()]);
+    const brokers = [...addresses].map(([id, address]) => brokerAt(id, address));
+    if (this.#refusal === undefined) brokers.push(this.#self);
+    else if (brokers.length === 0) throw this.#refusal;
+    return brokers.sort((one, other) => one.id - other.id);
+  }
+
+  #adopt(address: string, isForeign: boolean): void {
+    const { cluster, environment } = this.#parts;
+    cluster.addresses.own = isForeign ? '' : address;
+    this.#refusal = isForeign ? foreignAddress(address) : undefined;
+    // A node that has not joined yet may have met its own cluster, so it withholds the address without an alarm.
+    if (cluster.id() === '' || isForeign === this.#hasReported) return;
+    this.#hasReported = isForeign;
+    if (this.#refusal === undefined) environment.logger.info('the Kafka address is advertised again', { address });
+    else environment.logger.error('the Kafka address is not advertised', { address, cause: this.#refusal.message });
   }
 }
 
-function advertisedAddress(configuration: Configuration, port: number): string {
+function foreignAddress(address: string): LogboomError {
+  return new LogboomError(
+    'CONFIGURATION_INVALID',
+    `this node's Kafka address ${address} leads to another cluster, where clients would write: ` +
+      'set kafka.advertisedAddress to an address that leads to this node, and start it again',
+  );
+}
+
+function configuredAddress(configuration: Configuration, port: number): string | undefined {
   const { kafka, advertisedAddresses } = configuration;
   if (kafka.advertisedAddress !== '') return kafka.advertisedAddress;
-  const { host } = listenerAddress(configuration, 'kafka');
   const [ofGrpc] = advertisedAddresses;
-  if (ofGrpc === undefined || host !== configuration.host) return reachableAddress(host, port);
+  if (ofGrpc === undefined || listenerAddress(configuration, 'kafka').host !== configuration.host) return undefined;
   return formatAddress(brokerAt(0, ofGrpc).host, port);
 }
 

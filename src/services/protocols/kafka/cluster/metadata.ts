@@ -42,7 +42,7 @@ export function metadataHandlers(parts: KafkaClusterParts): Handler[] {
     brokers: live.map(({ id, host, port }) => ({ nodeId: id, host, port })),
     clusterId: cluster.id(),
     // Admin clients send their requests to the controller, and any node serves them.
-    controllerId: configuration.nodeId,
+    controllerId: (live.find(({ id }) => id === configuration.nodeId) ?? live[0])?.id,
   });
   return [
     handler(metadata, async ({ topics, allowAutoTopicCreation }, call) => {

@@ -17,7 +17,7 @@ export async function findBroker({ groups, brokers }: KafkaParts, signal: AbortS
   if (broker !== undefined) return broker;
   throw new LogboomError(
     'NODE_UNREACHABLE',
-    `node ${nodeId} coordinates groups, but is down or has no Kafka listener; turn the listener on for every node`,
+    `node ${nodeId} coordinates groups, but is down, has no Kafka listener or advertises another cluster's address; turn the listener on for every node, and see that node's log`,
   );
 }
 

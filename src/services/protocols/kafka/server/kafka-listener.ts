@@ -82,10 +82,11 @@ export class KafkaListener implements Listener {
     const draining = this.#draining.signal;
     const stopped = this.#stopped.signal;
     setMaxListeners(0, draining, stopped);
-    this.#brokers = new BrokerDirectory(node.cluster, configuration);
+    this.#brokers = new BrokerDirectory(node);
     const parts = { ...node, brokers: this.#brokers, faults: new FaultLog(environment), draining, stopped };
     const metrics = new KafkaMetrics(environment.metrics);
-    const shared = { parts, handlers: makeHandlers(parts), metrics, memory: requestMemory(parts) };
+    const clusterId = (): string => node.cluster.id();
+    const shared = { parts, handlers: makeHandlers(parts), metrics, memory: requestMemory(parts), clusterId };
     const { connections, receiveTimeoutMs } = configuration.ingest;
     const refused = (error: unknown, peer?: string): void => sink.refused('kafka', withPeer(error, peer));
     const address = listenerAddress(configuration, 'kafka');

@@ -11,6 +11,8 @@ export const apiVersions = defineApi({
     errorCode: int16,
     apiKeys: array({ apiKey: int16, minVersion: int16, maxVersion: int16 }),
     throttleTimeMs: int32.from(1),
+    /** This field is Logboom's own. Kafka numbers its tags from 0. */
+    clusterDigest: string.from(3).tag(7404),
   },
 });
 

@@ -5,6 +5,7 @@
 import { setMaxListeners } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
+import { digestOf, probeName } from '../cluster/address-probe.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import { readRequestFrame, responseFrame, sized, type RequestFrame } from '../wire/frames.js';
 import { handler, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
@@ -23,6 +24,7 @@ export interface KafkaSessionParts {
   readonly handlers: readonly Handler[];
   readonly metrics: KafkaMetrics;
   readonly memory: RequestMemory;
+  readonly clusterId: () => string;
 }
 
 /** A session yields to the event loop this often, even if its client sends requests without a pause. */
@@ -49,7 +51,7 @@ export class KafkaSession {
   #lastProduce: Promise<void> | undefined;
   #failure: unknown;
 
-  constructor({ parts, handlers, metrics, memory }: KafkaSessionParts, connection: TcpConnection) {
+  constructor({ parts, handlers, metrics, memory, clusterId }: KafkaSessionParts, connection: TcpConnection) {
     const { environment, configuration, authenticator } = parts;
     const { socket } = connection;
     const onFailure = (error: unknown): void => {
@@ -65,7 +67,8 @@ export class KafkaSession {
     this.#sasl = new Sasl(authenticator, onFailure);
     const greet = handler(apiVersions, ({ clientSoftwareName }) => {
       this.#software ||= clientSoftwareName;
-      return this.#versions(ErrorCode.none);
+      const clusterDigest = clientSoftwareName === probeName ? digestOf(clusterId()) : '';
+      return { ...this.#versions(ErrorCode.none), clusterDigest };
     });
     this.#greetings = [greet, ...this.#sasl.handlers];
     this.#handlers = [...handlers, ...this.#greetings];

@@ -17,6 +17,7 @@ export const headerEncoding = { version: 0, isFlexible: false };
 /** A header's tagged fields, of which none is defined. */
 export const headerTags = struct({});
 
+export const sizeBytes = 4;
 const apiVersionsKey = 18;
 
 /** A client must be able to read the response to ApiVersions before it knows the versions. */
@@ -49,6 +50,21 @@ export function readRequestFrame(frame: Buffer): RequestFrame {
   };
 }
 
+export function requestFrame<Api extends AnyApi>(
+  api: Api,
+  request: NonNullable<Api['request']['types']>['init'],
+  { version = api.versions[1], correlationId = 0, clientId = 'logboom' } = {},
+): Buffer {
+  const encoding = wireEncodingOf(api, version);
+  return Buffer.concat(
+    sized((writer) => {
+      requestHeader.write(writer, { key: api.key, version, correlationId, clientId }, headerEncoding);
+      headerTags.write(writer, {}, encoding);
+      api.request.write(writer, request, encoding);
+    }),
+  );
+}
+
 export function responseFrame<Api extends AnyApi>(
   api: Api,
   { version, correlationId }: Pick<RequestFrame, 'version' | 'correlationId'>,
@@ -68,6 +84,6 @@ export function sized(write: (writer: KafkaWriter) => void): Uint8Array[] {
   writer.int32(0);
   write(writer);
   const pieces = writer.finish();
-  (pieces[0] as Buffer).writeInt32BE(writer.byteLength - 4);
+  (pieces[0] as Buffer).writeInt32BE(writer.byteLength - sizeBytes);
   return pieces;
 }

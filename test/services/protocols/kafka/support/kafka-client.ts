@@ -17,14 +17,7 @@ export function requestFrame<Api extends AnyApi>(
   request: RequestInit<Api>,
   { version = api.versions[1], correlationId = 0, clientId = 'test' } = {},
 ): Buffer {
-  const encoding = wireEncodingOf(api, version);
-  return Buffer.concat(
-    frames.sized((writer) => {
-      frames.requestHeader.write(writer, { key: api.key, version, correlationId, clientId }, frames.headerEncoding);
-      frames.headerTags.write(writer, {}, encoding);
-      api.request.write(writer, request, encoding);
-    }),
-  );
+  return frames.requestFrame(api, request, { version, correlationId, clientId });
 }
 
 /** @param frame without its size */
