@@ -103,7 +103,10 @@ export class RecordMasks {
         suspects[index] ? [redactor.maskText(pair[0]), pair[1]] : pair,
       );
       value = isOpaque ? withhold('its encoding may hide a secret') : masked.value;
-      if (record.isContinued) value = withoutFirstWord(value);
+      if (record.isContinued) {
+        value = withoutFirstWord(value);
+        marks.push({ kind: 'size', cause: 'masks did not see the start of its line, so a part of a secret may show' });
+      }
     } catch (error) {
       if (!(error instanceof SlowMask)) throw error;
       value = withhold(error.message);

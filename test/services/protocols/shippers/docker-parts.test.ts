@@ -130,6 +130,10 @@ test('masks see the joined line, and an acknowledged part is stored after a sile
   await expect
     .poll(async () => (await second.stored()).map(([text]) => text))
     .toEqual(['card=*** ok', 'late card=***', '*** ok', 'stop', 'late card=***']);
+  const marked: string[] = [];
+  for await (const record of second.client.read('logs'))
+    if (fieldsOf(record)['parse_error']?.includes('a part of a secret may show')) marked.push(record.text);
+  expect(marked).toEqual(['*** ok']);
   await expect.poll(second.files).toEqual([]);
 });
 

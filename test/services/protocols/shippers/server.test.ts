@@ -107,7 +107,7 @@ describe.each([
   };
 
   test('a request waits as a whole for a topic or a grant, and one item holds its sender up only for a while', async () => {
-    const { api, textsOf } = await startShipperNode();
+    const { api, textsOf, metrics } = await startShipperNode();
     const now = nodeEnvironmentParts.clock.monotonicMs.bind(nodeEnvironmentParts.clock);
     let skippedMs = 0;
     const spy = vi.spyOn(nodeEnvironmentParts.clock, 'monotonicMs').mockImplementation(() => now() + skippedMs);
@@ -119,6 +119,7 @@ describe.each([
     expect(await textsOf('shop')).toEqual([]);
     expect(await postTo(api, 'secret', 'shop')).not.toBe(429);
     expect(await textsOf('shop')).toEqual(['shop']);
+    expect(await metrics()).toMatch(/^logboom_ingest_rejected_records_total{.*PERMISSION_DENIED.*} 1$/m);
     expect(await postTo(api, 'secret')).toBe(429);
     skippedMs += 600_000;
     expect([await postTo(api, 'secret'), await postTo(api, 'uncreated')]).toEqual([expect.toBeOneOf([200, 400]), 429]);
