@@ -67,7 +67,7 @@ export function exportDescription(found: ExportDescription, columns: number | un
 function gapText({ firstSeq, endSeq, timeUnixMs }: ExportGap): string {
   const what =
     endSeq === undefined
-      ? `the topic was deleted, with any records from seq ${firstSeq} on`
+      ? `the topic was deleted, with any records from seq ${firstSeq} on; earlier ones that are sent again are in the export twice`
       : `records ${firstSeq} to ${endSeq - 1} were deleted before they were exported`;
   return `${what} (noticed ${formatTime(timeUnixMs)})`;
 }

@@ -10,6 +10,7 @@ import { ShardStep } from '../../../src/services/export/shard/steps.js';
 import { loadConfiguration, restoreNode, withRepository } from '../../../src/node/index.js';
 import { FileObjectStore } from '../../../src/core/object-store/file.js';
 import { nodeClock } from '../../../src/lib/platform/node-clock.js';
+import { runHere } from '../../cli/command-runner.js';
 import { callsOf, type Call } from '../groups/support.js';
 import { isTieredRun } from '../../support/sealing/sealed-run.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
@@ -19,17 +20,23 @@ import { eventually } from '../../support/patience.js';
 
 const name = 'e';
 
-async function start(): Promise<{ root: string; place: string; call: Call; metrics: () => Promise<string> }> {
+async function start(): Promise<{
+  root: string;
+  place: string;
+  call: Call;
+  metrics: () => Promise<string>;
+  address: string;
+}> {
   const root = await temporaryDirectory();
   const { node, metrics } = await startTestNode({ flags: [`--export-allowed-locations=${root}`] });
-  return { root, place: path.join(root, name), call: callsOf(() => node.api), metrics };
+  return { root, place: path.join(root, name), call: callsOf(() => node.api), metrics, address: node.addresses.grpc };
 }
 
 const findingsOf = async (call: Call): Promise<string[]> =>
   (await call('Diagnose', {})).findings.map(({ code }) => code).filter((code) => code.startsWith('EXPORT_'));
 
 test('files are cut by size and by age, and follow a topic that grows or is created again', async () => {
-  const { root, place, call } = await start();
+  const { root, place, call, address } = await start();
   await call('CreateTopic', { name: 't' });
   const lines = await appendLines(call, 't', 'a', 25);
   await call('CreateExport', { definition: definitionIn(root, { fileBytes: 1024 }) });
@@ -54,6 +61,8 @@ test('files are cut by size and by age, and follow a topic that grows or is crea
   expect(shard).toMatchObject({ nextSeq: 2, gaps: [{ streamEpoch, firstSeq: 25 }] });
   expect(shard?.gaps[0]?.endSeq).toBeUndefined();
   await expect.poll(() => findingsOf(call)).toContain('EXPORT_GAP');
+  const { text } = await runHere(['export', 'describe', name], { env: { LOGBOOM_ADDRESS: address } });
+  expect(text).toMatch(/the topic was deleted.* sent again are in the export twice/);
 });
 
 test('after the clock has gone back, a file is still written only once in its age', async () => {
