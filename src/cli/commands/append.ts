@@ -9,7 +9,9 @@ import { historyFilterOf, isAbsence } from '../../collect/tailer/common/paths.js
 import { withRetries } from '../../collect/tailer/stream-sink.js';
 import { appendLines, type AppendLinesOptions } from '../input/append-lines.js';
 import { documentAdvice, longLinePolicies, parseEncoding, type LongLinePolicy } from '../input/content.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import { earlierRunsOf } from '../input/earlier-runs.js';
+import { stateHome } from '../common/home-paths.js';
+import { makeContext, toJsonLine, warn, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { formatBytes, formatCount, formatDuration, plural } from '../common/format.js';
@@ -141,6 +143,7 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
     follow || (areFiles && producerId !== undefined && !events) ? await historyFilterOf(paths) : undefined;
   const { messagePalette: palette } = context;
   const { interrupted: signal, env } = io;
+  const onWarning = (warning: string): void => progress.interrupt(() => warn(context, warning));
   const waiting = follow ? 'retrying until the server is back' : 'retrying for up to a minute';
   const retryPolicy = {
     onInterruption: (error: Error) => notice(palette.yellow(`${error.message}; ${waiting}`)),
@@ -150,7 +153,7 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
   // Hints are printed after the summary, so that they do not bury an error. With --follow they are printed at once.
   const hints: string[] = [];
   const onHint = (hint: string): void => (follow ? notice(hint) : void hints.push(hint));
-  const common = { producerId, key, labels, fencingToken, codec, signal, ...reading, ...retryPolicy };
+  const common = { producerId, key, labels, fencingToken, codec, signal, onWarning, ...reading, ...retryPolicy };
   const startedMs = performance.now();
   let failed = false;
   try {
@@ -174,7 +177,14 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
       if (history) {
         const { appendFiles } = await import('../input/append-files.js');
         await appendFiles(client, stream, paths, { ...settings, follow, history, stateDir, env }, totals);
-      } else await appendLines(client, stream, sources, settings, totals);
+      } else {
+        const directory = stateDir ?? stateHome(env);
+        const earlierRuns =
+          producerId === undefined || directory === undefined
+            ? undefined
+            : await earlierRunsOf(client, topic, { producer: producerId, directory, signal });
+        await appendLines(client, stream, sources, { ...settings, earlierRuns }, totals);
+      }
     });
   } catch (error) {
     // An interrupt ends a wait for the server with its own reason.

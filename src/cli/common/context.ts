@@ -127,6 +127,11 @@ export function makeContext(io: CommandIo, format: OutputFormat): CommandContext
   };
 }
 
+/** Unlike a note, a warning is written in every output format. */
+export function warn({ io, format, messagePalette }: CommandContext, warning: string): void {
+  io.stderr.write(format === 'json' ? toJsonLine({ warning }) : `${messagePalette.yellow(`warning: ${warning}`)}\n`);
+}
+
 const optionsWithSignIn = new WeakSet<CommonOptions>();
 
 /** Whether `withClient` has sent a token for these options, so that a list may lack what the token may not see. */

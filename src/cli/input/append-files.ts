@@ -47,6 +47,11 @@ export async function appendFiles(
   // not read its files again.
   const key = shard === 0 ? sink.key : { ...sink.key, stream: topic, streamEpoch: topicEpoch };
   const checkpoints = isResumable ? await openCheckpoints(client, key, options) : undefined;
+  if (sink.isProducerNew && ((await checkpoints?.load())?.firstNumber ?? 0) > 0)
+    options.onWarning(
+      `the server has forgotten producer ${producerId} (producers.expiryMs), so this run continues from the local checkpoint; ` +
+        'if the last run was killed, the lines of its last second may be appended again',
+    );
   // Messages name a file as the user did.
   const names = new Map(paths.map((given) => [path.resolve(given), given]));
   const nameOf = (file: string): string => names.get(file) ?? file;

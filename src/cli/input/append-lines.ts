@@ -16,6 +16,7 @@ import { StoredLines } from '../../collect/tailer/stored-lines.js';
 import { lastValuesOf, lineBytesMaxOf } from '../../collect/tailer/stream-sink.js';
 import { CommandError } from '../common/failure.js';
 import { admitLine, contentFailure, countMark, type LongLinePolicy } from './content.js';
+import type { EarlierRuns } from './earlier-runs.js';
 import { EventReader } from './event-reader.js';
 import type { InputSource } from './sources.js';
 import type { LineObserver } from './times.js';
@@ -38,6 +39,9 @@ export interface AppendLinesOptions {
   readonly events?: { readonly recordsField: string | undefined } | undefined;
   readonly onLine?: LineObserver | undefined;
   readonly onNotice: (message: string) => void;
+  /** Unlike a notice, a warning is shown in every output format. */
+  readonly onWarning: (message: string) => void;
+  readonly earlierRuns?: EarlierRuns | undefined;
   /** Aborts for a graceful stop, in which the lines that were read are still appended. */
   readonly signal: AbortSignal;
   /** These are called when the server stops accepting appends, and when it resumes. */
@@ -78,6 +82,11 @@ export async function appendLines(
   const stream = shardName(topic, appender.producerShard ?? 0);
   const count = appender.nextRecordNumber;
   const lastValues = producerId === undefined ? [] : await lastLines(client, stream, producerId, count, signal);
+  if (count === 0 && options.earlierRuns?.haveAppended)
+    options.onWarning(
+      `the server has forgotten producer ${producerId} (producers.expiryMs), so this run starts at the first line, ` +
+        'and repeats any that earlier runs have appended',
+    );
   let failure: unknown;
   try {
     const stored = new StoredLines(count, lastValues);
@@ -97,6 +106,7 @@ export async function appendLines(
     // The server's refusal is the cause of whatever came after it.
     failure = isLogboomError(error) || failure === undefined ? error : failure;
   }
+  if (count + appender.appendedRecords > 0) await options.earlierRuns?.noteAppended();
   if (appender.shardCount > 1) totals.shards = usedShards(appender);
   if (failure !== undefined) throw failure as Error;
 }

@@ -1,4 +1,5 @@
 /** Builds the warnings and errors of `append` about the content of its input. */
+import { wentBack } from '../../lib/parsers/common/log-clock.js';
 import { parseErrorKey } from '../../lib/base/marks.js';
 import { ContentError } from '../../lib/content/content-error.js';
 import type { LineReader, LineWarning } from '../../lib/content/line-reader.js';
@@ -61,7 +62,10 @@ export function countMark(
 ): void {
   totals.markedLines += 1;
   if (totals.marks.length < listedMax) totals.marks.push(mark);
-  if (totals.markedLines === 1)
+  // This mark is about lines that have none, so an earlier mark must not hide it.
+  const isFirstJump = mark.problem === wentBack && !totals.hasDatesGoneBack;
+  totals.hasDatesGoneBack ||= isFirstJump;
+  if (totals.markedLines === 1 || isFirstJump)
     onNotice(
       `line ${mark.line} of ${mark.file}: ${mark.problem}. Such lines are stored with the attribute ${parseErrorKey}`,
     );

@@ -55,6 +55,7 @@ export class AppendCommandTotals implements TailerTotals {
   /** The number of lines that are stored with `parse_error`. `marks` lists the first ones. */
   markedLines = 0;
   readonly marks: { file: string; line: number; problem: string }[] = [];
+  hasDatesGoneBack = false;
   /** The number of bytes that are known to be lost. `losses` lists the first losses. */
   lostBytes = 0;
   readonly losses: { file: string; cause: string; bytes: number }[] = [];

@@ -90,6 +90,8 @@ export class StreamSink implements LineSink {
    * name.
    */
   readonly key: SinkKey;
+  /** The server knew no records of the producer when the run began. */
+  readonly isProducerNew: boolean;
   appendedRecords = 0;
   appendedBytes = 0;
   firstSeq: number | undefined;
@@ -114,8 +116,9 @@ export class StreamSink implements LineSink {
     client: LogboomClient,
     options: StreamSinkOptions,
     { clusterId, limits }: { clusterId: string; limits: Limits },
-    { streamEpoch }: ProducerState,
+    { streamEpoch, nextRecordNumber }: ProducerState,
   ) {
+    this.isProducerNew = nextRecordNumber === 0;
     this.#client = client;
     // An outage is reported once, even if it outlasts several writers.
     this.#options = {

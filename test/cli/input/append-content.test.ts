@@ -174,6 +174,16 @@ test.each([[[]], [['--producer=p']]])('a file of several years has them counted 
   );
 });
 
+test('a pipe of several years is reported, also after another mark', async () => {
+  const dated = Array.from({ length: 14 }, (_, month) => new Date(Date.UTC(2020, month, 5)).toUTCString().slice(8, 11));
+  const stdin = Buffer.from(`K\xf6ln\n${dated.map((month) => `${month} 05 10:00:00 up\n`).join('')}`, 'latin1');
+  const { errors } = await run(['append', 'piped-years', '--time=auto'], { stdin });
+  expect(errors.match(/--encoding|the lines above may be a year late/g)).toEqual([
+    '--encoding',
+    'the lines above may be a year late',
+  ]);
+});
+
 test("a missing year is the file's, and the next run continues the last time", async () => {
   const log = await file('year.log', 'Mar  5 10:00:00 host app: failed\n');
   await utimes(log, new Date('2019-06-01'), new Date('2019-06-01'));

@@ -7,6 +7,7 @@ import {
   makeContext,
   positiveArgument,
   toJsonLine,
+  warn,
   withCommonOptions,
 } from '../../common/context.js';
 import type { CommandContext, CommonOptions } from '../../common/context.js';
@@ -151,11 +152,11 @@ function isPipe(stream: CommandIo['stdout']): boolean {
   return 'fd' in stream && typeof stream.fd === 'number' && fstatSync(stream.fd).isFIFO();
 }
 
-function warnOfPipe({ io, format, messagePalette }: CommandContext, group: string): void {
+function warnOfPipe(context: CommandContext, group: string): void {
   const warning =
     `records are committed when they enter the pipe, so group ${group} skips those that its reader leaves unused. ` +
     'Take a few with -n, not with head; `logboom group reset` goes back.';
-  io.stderr.write(format === 'json' ? toJsonLine({ warning }) : `${messagePalette.yellow(`warning: ${warning}`)}\n`);
+  warn(context, warning);
 }
 
 /** Reports the loss in every output format, so that it is never silent. */

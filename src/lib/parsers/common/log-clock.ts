@@ -17,7 +17,7 @@ export const halfYearMs = 183 * 24 * hourMs;
 const captureMs = 5000;
 const offsetMsMax = 14 * hourMs;
 const shownTwice = 'the time may be an hour early: clocks showed it twice; let the writer log its offset';
-const wentBack =
+export const wentBack =
   'the lines above may be a year late: the dates have no year, and go back here; let the writer log the year';
 
 /** The state that a clock must keep around the hour that is shown twice. */
