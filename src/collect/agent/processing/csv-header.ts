@@ -224,7 +224,7 @@ function withByte(hash: number, byte: number): number {
   return byte <= 0x22 ? hash : (Math.imul(hash, 31) + (byte | 0x20)) & 0x3fffffff;
 }
 
-function hashOfName(name: string): number {
+export function hashOfName(name: string): number {
   return Buffer.from(name).reduce(withByte, 0);
 }
 

@@ -86,6 +86,7 @@ export class CsvLines {
       isPlain &&
       (!isSettled ||
         buffer[start] === hash ||
+        this.#hasForeignWords(row) ||
         !isPlainRow(row, table.delimiters[0] as number, table.hashedNames, table.shape))
     ) {
       const kind = this.#examine(row);
@@ -95,7 +96,28 @@ export class CsvLines {
       if (kind === 'renamed') return this.#writer.write(row, table.parse, out);
     }
     if (isPlain && !isRepeated && table.shape === 0) this.#learnShape(row.text);
+    if (isPlain && !isRepeated) this.#learnWords(row);
     this.#writer.write(row, table.parse, out);
+  }
+
+  #hasForeignWords(row: TextEntry): boolean {
+    const table = this.#table;
+    return table.isOfWords() && this.#areForeign(table.ownCells(row.text));
+  }
+
+  #areForeign(cells: readonly string[]): boolean {
+    const table = this.#table;
+    if (!table.isOfWords() || table.phase & isDoubted) return false;
+    return table.fits(cells) && table.words.areForeign(cells) && !hasValues(cells);
+  }
+
+  #learnWords(row: TextEntry): void {
+    const table = this.#table;
+    if (!table.isOfWords()) return;
+    const cells = table.ownCells(row.text);
+    if (!table.fits(cells)) return;
+    if (table.phase & isDoubted && table.words.areContinuedBy(cells)) table.phase &= ~isDoubted;
+    if (!(table.phase & isDoubted)) table.words.learn(cells, table.names);
   }
 
   #learnShape(line: Buffer): void {
@@ -175,7 +197,7 @@ export class CsvLines {
     // The user may have renamed columns, so only a name in another place shows a change.
     const isMoved = order.some((key) => !isNamed(key, cells[columns.indexOf(key)]));
     const standsOut = (table.shape & Shape.isTyped) !== 0 && table.fits(cells) && mayBeNewNames(cells);
-    if (((isMoved && order.length > 1) || standsOut) && !hasValues(cells)) table.phase |= isDoubted;
+    if (((isMoved && order.length > 1) || standsOut) && !hasValues(cells)) table.doubt();
     return 'row';
   }
 
@@ -201,7 +223,7 @@ export class CsvLines {
     if (table.phase & (awaitsHeader | mayBeTitle)) return true;
     if (hasValues(cells) || table.isDeclared) return false;
     if (table.keys === undefined) return (table.phase & lacksHeader) !== 0;
-    if (!fits || table.repeatsNames(cells) || this.#standsOut(cells)) return true;
+    if (!fits || table.repeatsNames(cells) || this.#standsOut(cells) || this.#areForeign(cells)) return true;
     return areUsualNames(cells) && cells.some((cell) => cell.length > 1);
   }
 
@@ -270,9 +292,12 @@ export class CsvLines {
     } else {
       if (isFirst && !fits) table.forgetHeader();
       table.phase &= ~awaitsHeader;
-      if (verdict === 'doubt') table.phase |= isDoubted;
+      if (verdict === 'doubt') table.doubt();
+      else if (verdict === 'row' && this.#areForeign(cells) && !table.words.areContinuedBy(row))
+        table.phase |= isDoubted;
       // Two rows of words show that the values of the first row were chance.
       else if (fits && (table.shape === 0 || (row.length > 0 && !hasValues(row)))) this.#learnShape(line);
+      this.#learnWords(candidate);
       this.#writer.write(candidate, table.parse, out);
     }
     candidate.close();

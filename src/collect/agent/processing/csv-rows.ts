@@ -63,7 +63,7 @@ export class CsvRows implements Joiner {
 
   doubtHeader(): void {
     const table = this.#table;
-    if (table.header !== undefined && table.options.columns === undefined) table.phase |= isDoubted;
+    if (table.header !== undefined && table.options.columns === undefined) table.doubt();
   }
 
   loseBeginning(lacksEnd = false): void {

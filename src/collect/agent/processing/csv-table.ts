@@ -17,6 +17,7 @@ import {
   widthOf,
 } from './csv-header.js';
 import type { HashedNames } from './csv-header.js';
+import { CsvWords } from './csv-words.js';
 
 export interface CsvOptions {
   readonly columns: readonly FieldKey[] | undefined;
@@ -58,6 +59,8 @@ export class CsvTable {
   hashedNames: HashedNames;
   /** The shape of the first row below the header, or 0. */
   shape = 0;
+  /** A doubt of the header ends with a row that continues these words. A doubt that no row can end clears them. */
+  words = new CsvWords();
   hasUsualNames = false;
   /** The header is a directive, so every line with `#` is one too, and no row has several lines. */
   isDeclared = false;
@@ -76,21 +79,28 @@ export class CsvTable {
     this.delimiters = this.possibleDelimiters();
   }
 
-  /** `memory` holds the delimiter, or 0 while that is unknown, followed by the header. */
+  /**
+   * `memory` holds the delimiter, or 0 while that is unknown, followed by the header. Any words come first, behind a 0,
+   * which makes releases up to 0.5.0 read the header again.
+   */
   save(): { phase: number; memory: Buffer } {
     const delimiter = Buffer.of(this.delimiters.length === 1 ? (this.delimiters[0] as number) : 0);
-    const memory = this.header === undefined ? delimiter : Buffer.concat([delimiter, this.header]);
+    const words = this.words.isEmpty ? [] : [Buffer.of(0), this.words.save()];
+    const memory = this.header === undefined ? delimiter : Buffer.concat([...words, delimiter, this.header]);
     const shape = this.header === undefined ? 0 : this.shape ^ Shape.isKnown;
     return { phase: this.phase | (shape << shapeShift), memory };
   }
 
-  restore(phase: number, memory: Buffer | undefined): void {
+  restore(phase: number, saved: Buffer | undefined): void {
+    const words = new CsvWords();
+    const memory = saved?.[0] === 0 ? words.restore(saved.subarray(1)) : saved;
     this.phase = phase & ((1 << shapeShift) - 1);
     const delimiter = memory?.[0];
     if (!delimiter) return;
     this.delimiters = [delimiter];
     if (memory.length === 1) return;
     this.setHeader(memory.subarray(1), delimiter);
+    this.words = words;
     this.shape = (phase >> shapeShift) ^ Shape.isKnown;
     // Version 0.2.0 could mistake rows, and directives other than `#Fields`, for headers.
     const isWrong = !(phase & isConfirmed || mayBeNames(this.names)) || isOtherDirective(memory.subarray(1));
@@ -145,6 +155,18 @@ export class CsvTable {
     );
   }
 
+  /** Whether no value sets the rows apart from a header, and they are not marked for a guess anyway. */
+  isOfWords(): boolean {
+    const hasOwnNames = this.options.columns === undefined && !this.isDeclared && this.namedCount > 1;
+    return this.shape === Shape.isKnown && hasOwnNames && !(this.phase & isGuess);
+  }
+
+  /** Marks the rows up to the next header. */
+  doubt(): void {
+    this.phase |= isDoubted;
+    this.words.clear();
+  }
+
   isAtTop(): boolean {
     return (this.phase & (awaitsHeader | mayBeTitle | lacksHeader)) !== 0;
   }
@@ -163,6 +185,7 @@ export class CsvTable {
     this.names = names;
     this.hashedNames = hashNames(names);
     this.shape = 0;
+    this.words.clear();
     this.hasUsualNames = areUsualNames(names);
     this.isDeclared = declared !== undefined;
     // The names are masked, because the supposed header may really be a row.
@@ -188,6 +211,7 @@ export class CsvTable {
     this.names = [];
     this.hashedNames = this.#hashedColumns();
     this.shape = 0;
+    this.words.clear();
     this.keys = this.options.columns;
     this.namedCount = this.keys?.length ?? this.namedCount;
     this.hasUsualNames = this.isDeclared = this.isRenamed = this.#isSpaced = false;

@@ -348,3 +348,38 @@ test.each([
   const marks = fields.map((each) => each['parse_error']).filter((mark) => !mark?.includes('may be a row'));
   expect(marks.map((mark) => mark?.includes('may have changed'))).toEqual([undefined, true, true, undefined]);
 });
+
+test.each([
+  ['unusual names', 'user,action ann,login ann,logout !Ort,Art !Ulm,rot !Kiel,rot user,action bob,login'],
+  ['names in the style of the rows', 'name,city ann,ulm bob,ulm !animal,sound !dog,bark !cat,purr'],
+  ['usual names', 'name,city Ann,Ulm Bob,Kiel !Host,State !Web,Up'],
+  ['names above capitals', 'name,city Ann,Ulm Bob,Kiel Eve,Bonn !fruit,colour !Apple,Red'],
+  ['names above the same keys', 'user,action ann,login !person,place !ann,ulm'],
+  ['names above numbers', 'user,action ann,login !Ort,Menge !Ulm,4'],
+  ['names at the end', 'user,action ann,login !Ort,Art'],
+  ['a new row before a known one', 'user,action ann,login bob,logout eve,login ann,logout'],
+  ['new rows, until a known one', 'user,action ann,login !bob,logout !eve,pay dan,login ann,pay'],
+  ['numbered hosts', 'host,state web-1,up web-2,down web-3,slow'],
+  ['sentences', 'user,message ann,has_come_in_late bob,has_left_the_house'],
+])('in a table of words with %s, the lines with ! are marked, also across restarts', async (_, text) => {
+  const lines = text.split(' ').map((line) => line.replaceAll('_', ' '));
+  const expected = lines.filter((line) => line !== lines[0]);
+  const factory = await loadProcessor(csv);
+  for (const restarts of [false, true]) {
+    const out = new Collected();
+    let processor = factory(defaults);
+    processor.beginFile();
+    for (const line of linesOf(lines.join('\n').replaceAll('!', ''))) {
+      push(processor, line, out);
+      if (restarts) processor = factory({ ...defaults, state: processor.state() });
+    }
+    processor.flush(out, true);
+    const isDoubted = (fields: Record<string, string>): boolean => /may have changed/.test(fields['parse_error'] ?? '');
+    expect(out.records.map(({ text: line, fields }) => (isDoubted(fields) ? `!${line}` : line))).toEqual(expected);
+    expect(out.losses).toHaveLength(text.split('!').length - 1);
+  }
+});
+
+test('named columns take new words for a row', async () => {
+  expect((await processed(named, 'ann,login\nbob,logout\neve,pay')).losses).toEqual([]);
+});

@@ -32,6 +32,7 @@ const kinds: [string, Parsing, string[]][] = [
     { parser: { type: 'csv' } },
     ['p,q', 'id,text', 'text,id', '1,2', '1 2', 'sep=;', 'p;q', '#Fields: p q', '# p, q'],
   ],
+  ['words', { parser: { type: 'csv' } }, ['user,action', 'ann,in', 'bob,in', 'eve,out', 'Ort,Art']],
   ['json', { parser: { type: 'json' } }, ['{', ' "a": 1', '}', '[', ']', '{"a":1},', '{"a":', '{"a":2}']],
   ['named columns', { parser: { type: 'csv', columns: ['a', 'b'] } }, ['a,b', '1,2', '3;4', '1;"x', 'y"']],
 ];
