@@ -1,4 +1,5 @@
 /** The syslog or Lumberjack listener on real sockets, over a sink that a test can hold and break. */
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { deflateSync } from 'node:zlib';
@@ -154,4 +155,13 @@ export function compressedFrame(frames: readonly Buffer[]): Buffer {
 export function windowOf(messages: readonly string[], { compressed = false, first = 1 } = {}): Buffer {
   const events = messages.map((message, index) => eventFrame(first + index, { message }));
   return Buffer.concat([frame('2W', [messages.length]), ...(compressed ? [compressedFrame(events)] : events)]);
+}
+
+/** Sends datagrams of 60 kB while this process reads nothing. A socket's buffer holds fewer than 150 of them. */
+export function sendBurst(port: number, count: number): void {
+  const script = `const socket = require('node:dgram').createSocket('udp4');
+    const text = '<13>'.padEnd(60_000, 'x');
+    const send = (left) => (left ? socket.send(text, ${port}, '127.0.0.1', () => send(left - 1)) : socket.close());
+    send(${count});`;
+  execFileSync(process.execPath, ['-e', script]);
 }

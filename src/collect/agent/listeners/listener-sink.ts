@@ -3,6 +3,7 @@ import { isLogboomError, type LogboomError, type Reason } from '../../../lib/bas
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { nodeClock } from '../../../lib/platform/node-clock.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
+import { kernelDropCause } from '../../../services/protocols/syslog/syslog-listener.js';
 import { MessageSource } from './message-source.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import type { Format } from '../../../services/ingest/format.js';
@@ -39,10 +40,17 @@ export class ListenerSink implements ReceiverSink {
   readonly #drops = new Map<string, { messages: number; bytes: number }>();
   #dropTimer: Timer | undefined;
 
-  constructor(parts: CollectorParts, id: string, { name, topic, labels, redactor }: PreparedPipeline) {
+  constructor(parts: CollectorParts, id: string, { name, topic, labels, redactor, source }: PreparedPipeline) {
     this.#parts = parts;
     this.#labels = { ...parts.labels, ...labels };
-    this.#source = new MessageSource({ id, pipeline: name, labels: this.#labels, bodyBytes: this.bodyBytes, redactor });
+    this.#source = new MessageSource({
+      id,
+      pipeline: name,
+      labels: this.#labels,
+      bodyBytes: this.bodyBytes,
+      redactor,
+      hasAcknowledgements: source.type !== 'syslog',
+    });
     this.#masked = (text) => redactor?.maskText(text) ?? text;
     this.#handle = parts.registry.add(this.#source, topic);
   }
@@ -81,8 +89,8 @@ export class ListenerSink implements ReceiverSink {
   }
 
   dropped(messages: number, bytes: number, error: LogboomError): void {
-    const cause =
-      error.reason === 'QUEUE_FULL' ? 'listeners.queueBytes is full, and UDP cannot wait' : this.#masked(error.message);
+    const isOwnQueue = error.reason === 'QUEUE_FULL' && error.message !== kernelDropCause;
+    const cause = isOwnQueue ? 'listeners.queueBytes is full, and UDP cannot wait' : this.#masked(error.message);
     this.#countDrops(cause, messages, bytes);
   }
 

@@ -24,6 +24,8 @@ export interface MessageSourceOptions {
   readonly labels: Labels;
   readonly bodyBytes: number;
   readonly redactor?: Redactor | undefined;
+  /** Whether senders repeat what a crash has lost. */
+  readonly hasAcknowledgements: boolean;
 }
 
 interface Body {
@@ -43,6 +45,7 @@ interface Position {
 }
 
 const positionKey = 'position';
+const crashDetail = 'the agent did not stop in order, so any messages that it had received and not stored are lost';
 
 const isBefore = (left: Position, right: Position): boolean =>
   (left.body - right.body || left.record - right.record) < 0;
@@ -64,6 +67,7 @@ export class MessageSource implements AgentSource {
   #records: MessageRecord[] | undefined;
   #output: MessageRecords | undefined;
   #checkpoint: SourceCheckpoint = new Map();
+  #hasBeenRead = false;
 
   constructor(options: MessageSourceOptions) {
     this.id = options.id;
@@ -91,6 +95,7 @@ export class MessageSource implements AgentSource {
   }
 
   read(out: RecordOutput): Promise<SliceOutcome> {
+    if (!this.#options.hasAcknowledgements) this.#markRun(out);
     let { body: number, record: index } = this.#next;
     for (let body; !out.isFull && (body = this.#bodies.get(number)) !== undefined;) {
       const records = (this.#records ??= this.#decode(body));
@@ -131,6 +136,16 @@ export class MessageSource implements AgentSource {
     for (const { reject } of this.#bodies.values()) reject(this.closed.reason);
     this.#bodies.clear();
     return Promise.resolve();
+  }
+
+  /** A listener that stops in order deletes its checkpoint, so one of another run shows a crash. */
+  #markRun(out: RecordOutput): void {
+    const position = this.#checkpoint.get(positionKey)?.toString();
+    if (position?.startsWith(this.#run) === true) return;
+    if (position !== undefined && !this.#hasBeenRead)
+      out.loss({ labels: this.#options.labels, cause: 'dropped', bytes: 0, detail: `${this.id}: ${crashDetail}` });
+    this.#hasBeenRead = true;
+    this.#moveTo(this.#next);
   }
 
   /** A body that is unusable as a whole is refused, and has no records. */

@@ -7,8 +7,10 @@ import { formatAddress, listenError } from '../../../lib/platform/listen.js';
 import { emptyKernelQueue, peerName, TcpServer, type TcpConnection } from '../common/tcp-server.js';
 import { entryOverheadBytesMax, syslogFormat, type SyslogEntry } from './format.js';
 import { SyslogFramer, withoutTrailer } from './framing.js';
+import { countingDrops } from './kernel-drops.js';
 import { MessageQueue } from './message-queue.js';
 import type { AddressInfo } from 'node:net';
+import type { Timer } from '../../../lib/base/ports/clock.js';
 import type { Listener } from '../common/listener.js';
 import type { ReceiverParts } from '../common/receiver.js';
 
@@ -32,6 +34,10 @@ export interface ConnectionFilter {
 
 /** During a drain, a sender that has been silent for this long is assumed to have nothing more in flight. */
 const quietMs = 100;
+/** The kernel drops only while datagrams wait, so its count is read this long after one has arrived. */
+const countDropsMs = 1000;
+export const kernelDropCause =
+  "the kernel's buffer for UDP was full; raise net.core.rmem_max to 4 MiB, or send over TCP";
 
 export class SyslogListener implements Listener {
   readonly #parts: ReceiverParts;
@@ -51,6 +57,8 @@ export class SyslogListener implements Listener {
   readonly #draining = new AbortController();
   #udp: Socket | undefined;
   #datagrams = 0;
+  #newDrops: (() => Promise<number>) | undefined;
+  #dropTimer: Timer | undefined;
 
   constructor(parts: ReceiverParts, options: SyslogOptions) {
     const { clock, sink } = parts;
@@ -76,7 +84,7 @@ export class SyslogListener implements Listener {
     const { isTls } = this.#tcp;
     const address = await this.#tcp.listen();
     const hasUdp = udp === 'auto' ? !isTls : udp;
-    if (hasUdp) await this.#bind(address);
+    if (hasUdp) this.#newDrops = await countingDrops(address, () => this.#bind(address));
     return `${hasUdp ? 'udp+' : ''}${isTls ? 'tls' : 'tcp'}://${formatAddress(address.address, address.port)}`;
   }
 
@@ -91,6 +99,7 @@ export class SyslogListener implements Listener {
       connection.stopReading(quietMs, readMs);
     }, readMs / 2);
     await emptyKernelQueue(() => this.#datagrams, this.#parts.clock, readMs);
+    await this.#reportKernelDrops();
     this.#closeUdp();
     await tcp;
     while (this.#queue.bytes > 0) await this.#queue.shrunk();
@@ -160,6 +169,10 @@ export class SyslogListener implements Listener {
 
   #onDatagram(whole: Buffer, peer: string): void {
     this.#datagrams += 1;
+    this.#dropTimer ??= this.#parts.clock.setTimer(countDropsMs, () => {
+      this.#dropTimer = undefined;
+      void this.#reportKernelDrops();
+    });
     if (whole.length === 0) return;
     if (this.#queue.bytes >= this.#options.queueBytes)
       return this.#parts.sink.dropped(1, whole.length, this.#queueFull);
@@ -167,7 +180,14 @@ export class SyslogListener implements Listener {
     this.#queue.add({ message, missingBytes: whole.length - message.length, peer });
   }
 
+  /** The size of these messages is unknown. */
+  async #reportKernelDrops(): Promise<void> {
+    const count = (await this.#newDrops?.()) ?? 0;
+    if (count > 0) this.#parts.sink.dropped(count, 0, new LogboomError('QUEUE_FULL', kernelDropCause));
+  }
+
   #closeUdp(): void {
+    this.#dropTimer?.cancel();
     this.#udp?.close();
     this.#udp = undefined;
   }

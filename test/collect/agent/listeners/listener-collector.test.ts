@@ -8,7 +8,8 @@ import { ListenerCollector } from '../../../../src/collect/agent/listeners/liste
 import { redactorOf } from '../../../../src/collect/agent/processing/load-processor.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { TestAuthority } from '../../../support/certificates.js';
-import { eventFrame, frame, portOf, Sender, windowOf } from '../../../support/tcp-listeners.js';
+import { needsLinux } from '../../../support/linux.js';
+import { eventFrame, frame, portOf, sendBurst, Sender, windowOf } from '../../../support/tcp-listeners.js';
 import { temporaryDirectory } from '../../../integration/support/temporary-directory.js';
 import { MemoryRegistry } from '../support/memory-registry.js';
 import type { AddressInfo } from 'node:net';
@@ -153,6 +154,35 @@ describe('syslog', () => {
     expect(dropped).toBeGreaterThan(20);
     expect(registry.losses).toMatchObject([{ cause: 'dropped', bytes: dropped * message.length }]);
     expect(registry.losses[0]!.detail).toContain(`${dropped} messages: listeners.queueBytes is full`);
+  });
+
+  test('the datagrams that the kernel drops are counted in the ledger', async (context) => {
+    needsLinux(context, '/proc/net/udp');
+    const { registry, collector, port } = await listening({});
+    sendBurst(port, 200);
+    await collector.close();
+    expect(registry.losses.filter(({ cause }) => cause === 'dropped')).toMatchObject([
+      { detail: expect.stringContaining(`: ${200 - registry.records.length} messages: the kernel's buffer`) as string },
+    ]);
+  });
+
+  test.each([
+    ['syslog', true, 1],
+    ['syslog', false, 0],
+    ['lumberjack', true, 0],
+  ] as const)('a %s listener (killed before: %s) makes %i entries', async (type, isKilled, count) => {
+    const before = await listening({ type });
+    await before.registry.idle();
+    if (!isKilled) await before.collector.close();
+    const { registry, collector } = collectorOf();
+    registry.checkpoints = new Map(before.registry.checkpoints);
+    registry.stopAcknowledging();
+    await collector.apply([pipelineOf({ type })]);
+    await registry.idle();
+    await registry.rewind();
+    await registry.idle();
+    const entry = { cause: 'dropped', detail: expect.stringContaining('did not stop in order') as string };
+    expect(registry.losses).toMatchObject(Array(count).fill(entry));
   });
 
   test('what cannot be stored before a stop is in the ledger', async () => {

@@ -6,7 +6,8 @@ import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { entryBytes, syslogFormat, writeSyslogEntry } from '../../../../src/services/protocols/syslog/format.js';
 import { SyslogListener } from '../../../../src/services/protocols/syslog/syslog-listener.js';
 import { decodeRecords } from '../../../support/ingest.js';
-import { Sender, startListener } from '../../../support/tcp-listeners.js';
+import { needsLinux } from '../../../support/linux.js';
+import { sendBurst, Sender, startListener } from '../../../support/tcp-listeners.js';
 
 const soon = <Value>(get: () => Value) => expect.poll(get, { interval: 5 });
 const numbered = (count: number, prefix = ''): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
@@ -233,4 +234,12 @@ test('a TLS handshake on a plain listener is refused, not stored', async () => {
   await sender.send(Buffer.from([0x16, 3, 1, 0, 5, 10]));
   await sender.closed;
   expect([sink.writes, sink.refusals]).toEqual([0, [expect.stringContaining('set tls.certificateFile')]]);
+});
+
+test('the datagrams that the kernel drops are counted while the listener runs', async (context) => {
+  needsLinux(context, '/proc/net/udp');
+  const { sink, port } = await startListener(SyslogListener);
+  sendBurst(port, 200);
+  await soon(() => sink.drops['QUEUE_FULL']).toBeGreaterThan(0);
+  await soon(() => sink.records.length + sink.drops['QUEUE_FULL']!).toBe(200);
 });
