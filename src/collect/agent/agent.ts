@@ -123,12 +123,13 @@ class Agent {
       cpuShare: limits.cpu,
       onFatal: (error) => this.#failed.abort(error),
     });
+    const stateFiles = stateFilesIn(stateDirectory);
     // The other labels reach records through the pipelines, where a reload can change them.
-    const collectors = new Collectors({ registry: delivery, logger, labels: { host: name } }, settings);
+    const collectors = new Collectors({ registry: delivery, logger, labels: { host: name }, stateFiles }, settings);
     const { signal } = this.#options;
     if (signal.aborted) collectors.interrupt();
     signal.addEventListener('abort', () => collectors.interrupt());
-    const pipelines = new RunningPipelines(collectors, logger, stateFilesIn(stateDirectory));
+    const pipelines = new RunningPipelines(collectors, logger, stateFiles);
     this.#closers.push(
       () => collectors.close(),
       () => delivery.close(),

@@ -26,6 +26,9 @@ interface Entry {
   readonly outcome: PreparedPipeline | Error;
 }
 
+const splitWarning =
+  "a record was sent after a pause of its writer; the server's masks miss a secret that such a pause splits, so give the pipeline these masks too";
+
 export class RunningPipelines {
   readonly #collectors: Pick<Collectors, 'apply' | 'matches'>;
   readonly #logger: Logger;
@@ -177,7 +180,12 @@ export class RunningPipelines {
     const redactor = redactorOf(pipeline, this.#counts.get(pipeline.name));
     if (redactor) this.#counts.set(pipeline.name, redactor.counts);
     const stateKey = files && (await this.#stateKey(files, redactor !== undefined));
-    return { redactor, stateKey, processor: await loadProcessor(pipeline, { redactor, stateKey }) };
+    let mustWarn = !pipeline.mask?.length;
+    const onEarlyEnd = (): void => {
+      if (mustWarn) this.#logger.warn(splitWarning, { pipeline: pipeline.name, topic: pipeline.topic });
+      mustWarn = false;
+    };
+    return { redactor, stateKey, processor: await loadProcessor(pipeline, { redactor, stateKey, onEarlyEnd }) };
   }
 
   /** Every pipeline gets the key, because the server may begin to mask its topic at any time. */

@@ -10,6 +10,7 @@ import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import { ConfigField } from '../../../src/server/pipelines/field.js';
 import { parsePipeline } from '../../../src/server/pipelines/schema.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { Collected, defaults, linesOf } from './processing/support.js';
 
 const settingsOf = (data: object, directory = '/made-up'): AgentSettings => ({
   stateDir: path.join(directory, 'state'),
@@ -18,14 +19,14 @@ const settingsOf = (data: object, directory = '/made-up'): AgentSettings => ({
 const files = (name: string, more = {}): object => ({ name, topic: name, files: `/made-up/${name}/*.log`, ...more });
 
 /** Its collectors refuse the topic `refused`. */
-function setUp(): { running: RunningPipelines; applied: () => readonly PreparedPipeline[] } {
+function setUp(logger = noLogger): { running: RunningPipelines; applied: () => readonly PreparedPipeline[] } {
   let applied: readonly PreparedPipeline[] = [];
   const apply = (pipelines: readonly PreparedPipeline[]): Promise<Map<string, Error>> => {
     applied = pipelines;
     const refused = pipelines.filter(({ topic }) => topic === 'refused');
     return Promise.resolve(new Map(refused.map(({ name }) => [name, new Error('the port is in use')])));
   };
-  return { running: new RunningPipelines({ apply, matches: () => new Map() }, noLogger), applied: () => applied };
+  return { running: new RunningPipelines({ apply, matches: () => new Map() }, logger), applied: () => applied };
 }
 
 test('a reload replaces only what has changed, and nothing if a parser does not load', async () => {
@@ -99,4 +100,23 @@ test('the state and the token of an agent in a container are not read as files o
   const { mayRead } = await centralPolicy(local, ['container:*', '/']);
   const allowed = ['container:/made-up/a.log', 'container:stdout', '/'];
   expect([...allowed, 'container:/made-up/token', 'container:/made-up/state/a'].filter(mayRead)).toEqual(allowed);
+});
+
+test.each([
+  [{ multiline: { start: '^a' } }, true, 1],
+  [{}, true, 1],
+  [{}, false, 0],
+  [{ mask: 'password=\\S+' }, true, 0],
+])('a pause within a record of %j (server masks: %s) gives %i warnings', async (more, isTopicMasked, count) => {
+  const warnings: string[] = [];
+  const { running, applied } = setUp({ ...noLogger, warn: (message) => void warnings.push(message) });
+  await running.setLocal(settingsOf({ pipelines: [files('a', more)] }));
+  const processor = applied()[0]!.processor(defaults);
+  const out = Object.assign(new Collected(), { isTopicMasked });
+  processor.beginFile();
+  for (const line of linesOf('a password=hu\na password=hu')) {
+    processor.push(line, out, { isRest: false, isUnfinished: !('multiline' in more) });
+    if (processor.flushAfterMs !== undefined) processor.flush(out, false);
+  }
+  expect(warnings).toEqual(Array(count).fill(expect.stringContaining("the server's masks miss a secret")));
 });

@@ -3,6 +3,7 @@ import type { PipelineSpec } from '../../../server/pipelines/pipeline.js';
 import type { LineProcessorFactory } from './line-processor.js';
 import type { Redactor } from '../../../server/pipelines/redactor.js';
 import type { Labels, SourceRegistry } from './source.js';
+import type { StateFiles } from './state-files.js';
 
 /** The dependencies of every collector. */
 export interface CollectorParts {
@@ -10,6 +11,8 @@ export interface CollectorParts {
   readonly logger: Logger;
   /** Every record of this agent gets these: `host`, and those of its configuration. */
   readonly labels: Labels;
+  /** A dry run has none. */
+  readonly stateFiles?: StateFiles | undefined;
 }
 
 /** A pipeline that is ready to run. An unchanged pipeline stays the same object. */

@@ -21,6 +21,9 @@ const defaultTimings = {
   settleEveryMs: 60_000,
 };
 
+const droppedEventsDetail =
+  'the engine no longer has all events since the agent last noted its containers; any that came and went while it was down are lost';
+
 interface Tracked {
   container: Container;
   output?: ContainerOutput | undefined;
@@ -308,9 +311,12 @@ export class ContainerCollector implements SourceCollector<ContainersPipeline> {
         .filter(({ Action: action }) => action === 'start')
         .map(({ Actor: actor }) => [dockerKeyPrefix + actor.ID, actor]),
     );
-    return [...started]
+    const losses = [...started]
       .filter(([key]) => this.#isGone(key))
       .flatMap(([, actor]) => this.#lossesOfMissed(...describeActor(actor)));
+    if (timeMs < untilMs && (await docker.hasDroppedEvents(timeMs)))
+      losses.push({ labels: this.#parts.labels, cause: 'deleted', bytes: 0, detail: droppedEventsDetail });
+    return losses;
   }
 }
 

@@ -43,6 +43,7 @@ export interface DockerOptions {
 const filters = encodeURIComponent(
   JSON.stringify({ type: ['container'], event: ['create', 'start', 'die', 'destroy', 'died', 'remove'] }),
 );
+const keptEventsMax = 256;
 /** Each list has Podman's own names after Docker's. */
 const statesBeforeStart = ['created', 'configured', 'initialized'];
 const statesAfterEnd = ['exited', 'dead', 'stopped'];
@@ -87,9 +88,18 @@ export class Docker implements Runtime {
   }
 
   /** Returns the events of that period that the engine still has. An engine keeps its last 256 events until it restarts. */
-  async eventsBetween(sinceMs: number, untilMs: number): Promise<DockerEvent[]> {
+  eventsBetween(sinceMs: number, untilMs: number): Promise<DockerEvent[]> {
+    return this.#pastEvents(sinceMs, untilMs, `&filters=${filters}`);
+  }
+
+  /** Whether later events, such as those of health checks, have displaced all that the engine had at that time. */
+  async hasDroppedEvents(sinceMs: number): Promise<boolean> {
+    return (await this.#pastEvents(sinceMs, Date.now(), '')).length === keptEventsMax;
+  }
+
+  async #pastEvents(sinceMs: number, untilMs: number, filter: string): Promise<DockerEvent[]> {
     // Without `stream`, Podman may keep the response open. Docker ignores it.
-    const query = `since=${secondsOf(sinceMs)}&until=${secondsOf(untilMs)}&stream=false&filters=${filters}`;
+    const query = `since=${secondsOf(sinceMs)}&until=${secondsOf(untilMs)}&stream=false${filter}`;
     const events: DockerEvent[] = [];
     for await (const event of await this.#api.stream<DockerEvent>(`/events?${query}`, this.#closing.signal))
       events.push(event);

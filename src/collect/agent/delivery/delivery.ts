@@ -235,6 +235,10 @@ export class AgentDelivery implements SourceRegistry {
       this.#waitingFeeds.add(feed);
       return undefined;
     }
+    if (home !== lane && home.isRefused) {
+      const message = "a source's earlier topic cannot be read; it resumes from the local copy, and may repeat lines";
+      this.#laneParts.logger.warn(message, { source: source.id, topic: home.topic });
+    }
     this.#newFeeds.get(lane)?.delete(feed);
     this.#claimForNewSources(lane);
     return this.#positions.claim(source.id, lane.topic);

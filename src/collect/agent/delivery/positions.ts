@@ -144,8 +144,9 @@ export class Positions {
    * obsolete there.
    *
    * @param stored undefined when the server has no checkpoint of this agent
+   * @returns whether the topic was restored since it was last reconciled
    */
-  reconcile(topic: string, life: TopicIncarnation, stored: ReadonlyMap<string, StoredSource> | undefined): void {
+  reconcile(topic: string, life: TopicIncarnation, stored: ReadonlyMap<string, StoredSource> | undefined): boolean {
     const before = this.#topics.get(topic);
     // A topic that is newer than the snapshot is created again, and only the cluster's id distinguishes that from a
     // deletion.
@@ -164,6 +165,7 @@ export class Positions {
     }
     if (stored !== undefined) this.#adopt(topic, known, stored);
     this.#saveBeforeSending();
+    return wasRestored;
   }
 
   /**

@@ -30,6 +30,10 @@ export interface LaneParts {
   readonly onFatal: (error: Error) => void;
 }
 
+const restoreWarning =
+  'the topic was restored; lost lines are sent again only if their source still has them and still goes to this topic, ' +
+  'and lines may be repeated if the topic has grown';
+
 const retryLimits = { minMs: 100, maxMs: 5000 };
 /**
  * An idle lane checks its producer at this interval, so that it notices a cluster restore without waiting for the next
@@ -161,8 +165,8 @@ export class TopicLane {
   }
 
   #opened(writer: ShardWriter, stored: ReadonlyMap<string, StoredSource> | undefined): void {
-    const { positions, onOpened, onChange } = this.#parts;
-    positions.reconcile(this.topic, writer.life, stored);
+    const { positions, logger, onOpened, onChange } = this.#parts;
+    if (positions.reconcile(this.topic, writer.life, stored)) logger.warn(restoreWarning, { topic: this.topic });
     if (writer.stream !== this.#stream) this.#moveAttempts = 0;
     this.#stream = writer.stream;
     this.isRefused = false;

@@ -13,6 +13,7 @@ import type {
   SourceStatus,
 } from '../common/source.js';
 import { FileSet, type FileRule } from './file-set.js';
+import { FirstRunTimes } from './first-run-times.js';
 import { Globs } from './globs.js';
 import type { FileResources } from './resources.js';
 
@@ -25,10 +26,12 @@ export class FileCollector implements SourceCollector<FilesPipeline> {
   readonly #rules = new WeakMap<FilesPipeline, FileRule>();
   /** The first run of each pipeline, by name. */
   readonly #firstRuns = new Map<string, FirstRun>();
+  readonly #firstRunTimes: FirstRunTimes;
   readonly #applying = new Semaphore(1);
 
   constructor(parts: CollectorParts, resources: FileResources) {
     this.#parts = parts;
+    this.#firstRunTimes = new FirstRunTimes(parts.stateFiles);
     this.#set = new FileSet({ idPrefix: 'file:', registry: parts.registry, resources, logger: parts.logger });
   }
 
@@ -71,12 +74,13 @@ export class FileCollector implements SourceCollector<FilesPipeline> {
       this.#firstRuns.delete(name);
       await firstRun.handle.remove();
       this.#parts.registry.forget(firstRun.id);
+      await this.#firstRunTimes.forget(firstRunKeyOf(name, firstRun.topic, firstRun.start));
     }
     const failures = new Map<string, Error>();
     const rules: FileRule[] = [];
     for (const pipeline of pipelines)
       try {
-        rules.push(this.#ruleOf(pipeline));
+        rules.push(await this.#ruleOf(pipeline));
       } catch (error) {
         failures.set(pipeline.name, error as Error);
       }
@@ -84,7 +88,7 @@ export class FileCollector implements SourceCollector<FilesPipeline> {
     return failures;
   }
 
-  #ruleOf(pipeline: FilesPipeline): FileRule {
+  async #ruleOf(pipeline: FilesPipeline): Promise<FileRule> {
     const { name, topic, source } = pipeline;
     const known = this.#rules.get(pipeline);
     if (known && known.ready === this.#firstRuns.get(name)?.ready) return known;
@@ -93,7 +97,7 @@ export class FileCollector implements SourceCollector<FilesPipeline> {
       throw new Error(`the encoding ${JSON.stringify(source.encoding)} is unknown; try utf-8, utf-16le, gbk or latin1`);
     const globs = new Globs(source.paths, source.exclude);
     const isNew = !this.#firstRuns.has(name);
-    const firstRun = this.#firstRuns.get(name) ?? new FirstRun(this.#parts.registry, name, topic, source.start);
+    const firstRun = this.#firstRuns.get(name) ?? (await this.#firstRunOf(pipeline));
     this.#firstRuns.set(name, firstRun);
     const rule: FileRule = {
       pipeline,
@@ -107,7 +111,17 @@ export class FileCollector implements SourceCollector<FilesPipeline> {
     this.#rules.set(pipeline, rule);
     return rule;
   }
+
+  async #firstRunOf({ name, topic, source: { start } }: FilesPipeline): Promise<FirstRun> {
+    const nowMs = Date.now();
+    const earlierMs = await this.#firstRunTimes.earlier(firstRunKeyOf(name, topic, start), nowMs);
+    const firstRun = new FirstRun(this.#parts.registry, name, topic, start, earlierMs ?? nowMs);
+    firstRun.isNow = earlierMs === undefined;
+    return firstRun;
+  }
 }
+
+const firstRunKeyOf = (pipeline: string, topic: string, start: string): string => `${pipeline} ${topic} ${start}`;
 
 /**
  * Remembers when a pipeline first ran, so that later lines are read even if their log has no checkpoint. It is a source
@@ -125,12 +139,12 @@ class FirstRun implements AgentSource {
   /** No earlier run is known. */
   isNow = true;
 
-  constructor(registry: SourceRegistry, pipeline: string, topic: string, start: FilesSource['start']) {
+  constructor(registry: SourceRegistry, pipeline: string, topic: string, start: FilesSource['start'], sinceMs: number) {
     this.id = `files:${pipeline}`;
     this.topic = topic;
     this.start = start;
     this.#pipeline = pipeline;
-    this.#checkpoint = new Map([[start, Buffer.from(String(Date.now()))]]);
+    this.#checkpoint = new Map([[start, Buffer.from(String(sinceMs))]]);
     this.ready = registry.saved(topic).then(
       (saved) => this.restore(saved.get(this.id) ?? new Map()),
       () => {},

@@ -73,6 +73,7 @@ export class Follower implements Holder, Polled {
   #archivePairs: Map<string, boolean> | undefined;
   #scannedAtMs = -Infinity;
   #distrustUntilMs = 0;
+  #hasWarnedOfDeleted = false;
   #isClosed = false;
 
   constructor(options: FollowerOptions, user: FollowerUser) {
@@ -80,7 +81,7 @@ export class Follower implements Holder, Polled {
     this.user = user;
     const { path: source, files, encoding, resources, owners } = options;
     const directories = resources.directoriesOf(files);
-    this.#lookAlikes = owners && new LookAlikes(source, owners, resources.timings);
+    this.#lookAlikes = owners && new LookAlikes(source, owners, resources.timings, options.logger);
     this.tracker = new FileTracker({
       paths: [source],
       history: (entry) => this.#isRestored && this.#isHistory(entry),
@@ -289,7 +290,23 @@ export class Follower implements Holder, Polled {
     const isKnown = (entry: FileEntry): boolean =>
       tracker.generations.some(({ record }) => record.inode === entry.inode);
     this.losses.noteUnreadable(tracker.obstacles, this.#listing, (entry) => isKnown(entry) || this.#isHistory(entry));
+    this.#warnOfDeleted();
     return true;
+  }
+
+  /** A stop reports these files to the ledger, but a kill leaves no trace of their size. */
+  #warnOfDeleted(): void {
+    const { logger, resources, path: file } = this.#options;
+    const unread = this.deleted.filter(({ seen, position }) => seen.offset > position.offset);
+    const isHeld = this.tracker.generations.some(
+      ({ record, activeAtMs }) =>
+        unread.includes(record) && performance.now() - activeAtMs >= resources.timings.lingerMs,
+    );
+    if (isHeld && !this.#hasWarnedOfDeleted)
+      logger.warn('A deleted file has unread lines, which are lost if the agent stops before it can store them', {
+        file,
+      });
+    this.#hasWarnedOfDeleted = isHeld;
   }
 
   /** An archive has a different stamp from its original, but the same time, at least to the second. */

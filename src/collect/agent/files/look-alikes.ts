@@ -3,6 +3,7 @@
  * sources list it. The source of `shop.log`, the parent, scans first and keeps the file if it finds one of its
  * generations there. Otherwise it leaves the file to the other source, and only keeps track of it.
  */
+import type { Logger } from '../../../lib/base/ports/logger.js';
 import { fingerprintOfEdges, noEdges } from '../../tailer/common/fingerprint.js';
 import { isReadHere } from '../../tailer/tracking/generation.js';
 import type { FileGeneration, GenerationRecord, NewRecord } from '../../tailer/tracking/generation.js';
@@ -17,6 +18,7 @@ export class ParentUndecided extends Error {
   override readonly name = 'ParentUndecided';
 }
 
+const guessWarning = 'A file is taken for a rotation by its name; if it is a log of its own, spell it out in paths';
 const fromStart = { position: fingerprintOfEdges(noEdges), lines: 0, lacksLineFeed: false };
 
 /** Resolves these conflicts for one log, in its roles as a parent and as a look-alike. */
@@ -24,6 +26,7 @@ export class LookAlikes {
   readonly #source: string;
   readonly #owners: Owners;
   readonly #timings: FileTimings;
+  readonly #logger: Logger;
   /** The generations as they were before the current scan, by id. */
   #before = new Map<number, GenerationRecord>();
   /** The files that this run has known under the live name. A late writer may still add to them. */
@@ -33,10 +36,11 @@ export class LookAlikes {
   readonly #classifiedInodes = new Set<string>();
   #waitingSinceMs: number | undefined;
 
-  constructor(source: string, owners: Owners, timings: FileTimings) {
+  constructor(source: string, owners: Owners, timings: FileTimings, logger: Logger) {
     this.#source = source;
     this.#owners = owners;
     this.#timings = timings;
+    this.#logger = logger;
   }
 
   beforeScan(generations: readonly FileGeneration[]): void {
@@ -73,6 +77,9 @@ export class LookAlikes {
     this.#waitingSinceMs = undefined;
     for (const { record, entry, file } of generations) {
       if (!entry || entry.isLive || entry.isLent || record.owner) continue;
+      const isGuessed = !this.#before.has(record.id) && isReadHere(record) && !record.isHistory;
+      if (isGuessed && naming.mayBeLog(this.#source, entry.path))
+        this.#logger.warn(guessWarning, { file: entry.path, log: this.#source });
       const hasGrown = !file?.isCompressed && this.#hasGrown(record);
       const isCopyApart = record.copyOf !== undefined && naming.isNamedApart(this.#source, entry.path);
       if (hasGrown || isCopyApart) naming.separate(this.#source, entry.path);

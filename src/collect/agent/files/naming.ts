@@ -65,6 +65,12 @@ export class Naming {
     return globs !== undefined && (globs.matches(source) || isLogrotateName(at, source)) && !globs.names(at);
   }
 
+  /** Whether a glob matches the file, and it is named like a live one. */
+  mayBeLog(source: string, real: string): boolean {
+    const at = beside(source, real);
+    return hasSameExtension(source, at) && !isLogrotateName(at, source) && this.#logs.ruleFor(at, real) !== undefined;
+  }
+
   /** The other logs that may have been rotated into a file that `source` lists. */
   parentsOf(source: string, name: string | undefined, changedNs: bigint): string[] {
     const real = name ?? this.#logs.realPathOf(source) ?? source;

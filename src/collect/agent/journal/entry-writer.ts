@@ -214,6 +214,7 @@ class JoinedOutput implements RecordOutput {
   readonly isFull = false;
   /** Only the zone is passed on, because the topic's mode is for records that come without a time. */
   readonly topicTime: TopicTime | undefined;
+  readonly isTopicMasked: boolean | undefined;
   hasWritten = false;
   readonly #out: RecordOutput;
   readonly #fields: readonly JournalField[];
@@ -231,6 +232,7 @@ class JoinedOutput implements RecordOutput {
   ) {
     const timeZone = out.topicTime?.timeZone;
     this.topicTime = timeZone === undefined ? undefined : { time: undefined, timeZone };
+    this.isTopicMasked = out.isTopicMasked;
     this.#out = out;
     this.#fields = fields;
     this.#timeNanos = timeNanos;

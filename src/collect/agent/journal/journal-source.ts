@@ -20,7 +20,7 @@ import { EntryWriter } from './entry-writer.js';
 import type { JournalEntry } from './export-format.js';
 import { JournalFiles, type JournalFile, type JournalListing } from './journal-files.js';
 import { cursorOf, Journalctl } from './journalctl.js';
-import { planReading, positionsAtEnd, rollBack, unfinishedFile } from './positions.js';
+import { backdatedFiles, planReading, positionsAtEnd, rollBack, unfinishedFile } from './positions.js';
 import type { JournalCursor, JournalPosition, JournalRange } from './positions.js';
 import { entrySelector } from './selection.js';
 import { openPieceMatches, SplitLines } from './split-lines.js';
@@ -61,6 +61,9 @@ const sliceMsMax = 200;
 const watchingMsMax = 5000;
 const pollsAfterFailure = 3;
 const pollsAfterEarlyEnd = 60;
+
+const backdatedDetail =
+  'the file has appeared with entries that are older than stored ones, so they may be stored twice';
 
 const stampOf = ({ files }: JournalRange): string => files.map(({ stamp }) => stamp).join();
 
@@ -159,8 +162,10 @@ export class JournalSource implements AgentSource {
     this.#listing = await this.#files.list();
     const nowMs = performance.now();
     const wasWatching = nowMs - this.#listedAtMs < watchingMsMax;
-    const { ranges, gaps } = planReading(this.#positions, this.#listing.files, wasWatching);
     const file = this.#pipeline.source.directory;
+    for (const { path } of backdatedFiles(this.#positions, this.#listing.files, file === undefined))
+      out.loss({ labels: this.#labels, cause: 'repeated', bytes: 0, file: path, detail: backdatedDetail });
+    const { ranges, gaps } = planReading(this.#positions, this.#listing.files, wasWatching);
     for (const detail of gaps) out.loss({ labels: this.#labels, cause: 'deleted', bytes: 0, file, detail });
     if (gaps.length > 0) this.#splitLines?.skip(out);
     for (const sequence of this.#failedRuns.keys())

@@ -93,6 +93,26 @@ export function planReading(
 }
 
 /**
+ * Returns the files that have appeared with entries from before the position, which may have been read from another
+ * file. Must be called before `planReading`.
+ *
+ * @param isOfOneMachine lets times count across sequences, as when journald moves its entries from memory to the disk
+ */
+export function backdatedFiles(
+  positions: ReadonlyMap<string, JournalPosition>,
+  files: readonly JournalFile[],
+  isOfOneMachine: boolean,
+): JournalFile[] {
+  const newestMicros = Math.max(0, ...[...positions.values()].map(microsOf));
+  return files.filter(({ id, sequence, first, last, firstMicros }) => {
+    const own = positions.get(sequence);
+    if (first > last || (own && id in own.files && first <= own.last)) return false;
+    if (isOfOneMachine) return firstMicros <= newestMicros;
+    return own !== undefined && first <= own.done && firstMicros <= microsOf(own);
+  });
+}
+
+/**
  * Returns the positions after the last entries of the files.
  * @param looksBack see `JournalPosition.skipsTo`
  */

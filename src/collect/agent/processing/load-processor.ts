@@ -36,7 +36,8 @@ export async function loadProcessor(
   {
     redactor = redactorOf(pipeline),
     stateKey,
-  }: { redactor?: Redactor | undefined; stateKey?: Buffer | undefined } = {},
+    onEarlyEnd,
+  }: { redactor?: Redactor | undefined; stateKey?: Buffer | undefined; onEarlyEnd?: (() => void) | undefined } = {},
 ): Promise<LineProcessorFactory> {
   const { multiline, parser: given } = pipeline;
   const { rule, ...compiled } = compileParsing(pipeline);
@@ -58,6 +59,7 @@ export async function loadProcessor(
     parser,
     redactor,
     stateKey: stateKey ?? newStateKey(),
+    onEarlyEnd,
     time: timePlanOf(pipeline, compiled),
     fragmentBytes: json && jsonFragmentBytes,
     joiner(writer, isContainer) {

@@ -34,6 +34,8 @@ export interface ProcessingPlan {
   readonly time: TimePlan;
   /** See `LineProcessor.fragmentBytes`. */
   readonly fragmentBytes: number | undefined;
+  /** Runs when a pause ends a record that the server masks, so that its masks may see only a part of a secret. */
+  readonly onEarlyEnd: (() => void) | undefined;
   joiner(writer: RecordEmitter, isContainer: boolean): Joiner;
 }
 
@@ -193,6 +195,7 @@ export class SourceProcessor implements LineProcessor {
 
   flush(out: RecordOutput, isEnd: boolean, silentMs = 0): void {
     this.#hasChanged = true;
+    if (!isEnd && out.isTopicMasked) this.#plan.onEarlyEnd?.();
     this.#writeForeign?.(out);
     for (const output of this.#outputs) {
       if (isEnd) output.end(out);
@@ -234,6 +237,7 @@ export class SourceProcessor implements LineProcessor {
     const { redactor } = this.#plan;
     const isRest = cut?.isRest === true;
     const isUnfinished = cut?.isUnfinished === true && (redactor !== undefined || this.#options.joinsPieces === true);
+    if (cut?.isUnfinished && !isUnfinished && out.isTopicMasked) this.#plan.onEarlyEnd?.();
     if (redactor && isRest && !output.isInLine) output.loseBeginning(true);
     const entry = this.#plainEntry(line, isUnfinished);
     if (output.partial.isOpen && !isRest) {

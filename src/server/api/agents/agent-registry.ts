@@ -66,10 +66,13 @@ export class AgentRegistry {
   }
 
   /** The finding quotes nothing, because any agent can choose its texts. A silent agent's machine may be gone for good. */
-  findings(): Finding[] {
+  findings(history?: PipelineHistory): Finding[] {
+    const lacksPipeline = ({ redacts, group }: messages.HeartbeatRequest): boolean =>
+      !redacts &&
+      (history?.ofGroup(group).pipelines ?? []).some(({ definition }) => redactionOf(definition) !== undefined);
     const oldestMs = this.#clock.monotonicMs() - silentMs;
     const { length: count } = [...this.#agents.values()].filter(
-      ({ request, monotonicMs }) => monotonicMs > oldestMs && hasProblem(request),
+      ({ request, monotonicMs }) => monotonicMs > oldestMs && (hasProblem(request) || lacksPipeline(request)),
     );
     if (count === 0) return [];
     return [

@@ -103,7 +103,7 @@ export class AgentMethods {
   }
 
   findings(): Finding[] {
-    return this.#agents().findings();
+    return this.#agents().findings(this.#history);
   }
 
   /** Every response is read linearizably: a deposed leader must not take an agent back to an older version. */

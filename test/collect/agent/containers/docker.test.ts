@@ -274,3 +274,43 @@ describe("Podman containers' output", () => {
     await expect.poll(() => agent.registry.losses).toMatchObject([{ labels: { container: 'meanwhile' } }]);
   });
 });
+
+describe('while the agent is down', () => {
+  test.each([
+    ['Docker truncates its only file', false, 'truncated'],
+    ['Podman replaces the log', true, 'deleted'],
+  ])('%s, and the ledger says so', async (_, isPodman, cause) => {
+    const { engine, agent } = await withEngine();
+    engine.isPodman = isPodman;
+    const lineOf = (text: string): string =>
+      isPodman ? `2025-01-01T00:00:00Z stdout F ${text}\n` : dockerLine(`${text}\n`);
+    const { log } = engine.run('app');
+    appendFileSync(log, lineOf('one'));
+    const pipeline = await pipelineTo('all');
+    await agent.start(pipeline);
+    await expect.poll(agent.texts).toEqual(['one']);
+    await agent.kill();
+    appendFileSync(log, lineOf('lost'));
+    writeFileSync(isPodman ? `${log}.new` : log, lineOf('three'));
+    if (isPodman) renameSync(`${log}.new`, log);
+    await agent.start(pipeline);
+    await expect.poll(agent.texts).toEqual(['one', 'three']);
+    expect(agent.registry.losses).toMatchObject([{ cause, labels: { container: 'app' } }]);
+  });
+
+  test('later events displace those of a container that came and went, and the ledger says so', async () => {
+    const { engine, agent } = await withEngine();
+    const pipeline = await pipelineTo('all');
+    await agent.start(pipeline);
+    await expect.poll(() => agent.registry.checkpoints.size).toBe(1);
+    await agent.kill();
+    engine.remove(engine.run('meanwhile'));
+    const app = engine.run('app');
+    for (let count = 0; count < 256; count += 1) engine.checkHealth(app);
+    const checkedAtMs = Date.now();
+    await expect.poll(() => Date.now()).toBeGreaterThan(checkedAtMs + 3);
+    await agent.start(pipeline);
+    const detail = expect.stringContaining('no longer has all events') as string;
+    await expect.poll(() => agent.registry.losses).toMatchObject([{ cause: 'deleted', detail }]);
+  });
+});

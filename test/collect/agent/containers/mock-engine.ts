@@ -101,6 +101,10 @@ export class MockEngine {
     this.#emit('die', container);
   }
 
+  checkHealth(container: MockContainer): void {
+    this.#emit('exec_start', container);
+  }
+
   remove(container: MockContainer): void {
     if (container.status === 'running') this.stop(container);
     for (const inside of [container.log, container.upper]) rmSync(path.dirname(inside), { recursive: true });
@@ -114,6 +118,7 @@ export class MockEngine {
     const timeNano = Math.max((Date.now() + 0.5) * 1e6, (this.#events.at(-1)?.timeNano ?? 0) + 5000);
     const event = { Type: 'container', Action: action, Actor: actor, timeNano };
     this.#events.push(event);
+    if (!this.isPodman && this.#events.length > 256) this.#events.shift();
     for (const [follower, actions] of this.#followers)
       if (actions.includes(action)) follower.write(`${JSON.stringify(event)}\n`);
   }
@@ -126,7 +131,8 @@ export class MockEngine {
       return json([...this.#containers.values()].map(({ id, status }) => ({ Id: id, State: status })));
     if (pathname === '/events') {
       const nanosOf = (name: string): number => Number(searchParams.get(name) ?? Infinity) * 1e9;
-      const { event: actions } = JSON.parse(searchParams.get('filters')!) as { event: string[] };
+      const all = this.#events.map(({ Action }) => Action);
+      const { event: actions = all } = JSON.parse(searchParams.get('filters') ?? '{}') as { event?: string[] };
       response.flushHeaders();
       for (const event of this.#events)
         if (actions.includes(event.Action) && event.timeNano >= nanosOf('since') && event.timeNano <= nanosOf('until'))

@@ -159,6 +159,9 @@ describe('checkpoints', () => {
     await world.during(delivery.close());
     expect(world.texts('app')).toEqual(log.lines);
     expect(world.topics.has('logs')).toBe(fate === 'refused');
+    expect(world.warnings.filter(({ message }) => message.includes('may repeat lines'))).toMatchObject([
+      { fields: { source: 'app', topic: 'logs' } },
+    ]);
   });
 
   test('lines are not sent again when the server has forgotten the producer', async () => {
@@ -193,6 +196,8 @@ describe('checkpoints', () => {
     restore();
     await world.pass(30_000, 200);
     expect(world.texts('app')).toEqual(log.lines);
+    const restored = world.warnings.filter(({ message }) => message.includes('was restored'));
+    expect(restored.filter(({ fields }) => fields?.['topic'] === 'logs')).toHaveLength(1);
   });
 
   test('nothing is left of a source that has moved, ended or is forgotten', async () => {

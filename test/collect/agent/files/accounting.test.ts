@@ -1,12 +1,15 @@
 /** Losses that only the agent's memory knows of, and sources that share what they have. */
+import { utimesSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { RecordOutput } from '../../../../src/collect/agent/common/source.js';
+import { stateFilesIn } from '../../../../src/collect/agent/common/state-files.js';
 import { FileSource } from '../../../../src/collect/agent/files/file-source.js';
 import { FileResources } from '../../../../src/collect/agent/files/resources.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { GenerationReader } from '../../../../src/collect/tailer/reader.js';
 import { needsLinux } from '../../../support/linux.js';
+import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { numbered, scene, textOf } from './scene.js';
 
 test('lines that were read, then truncated, and then not acknowledged were in no entry', async () => {
@@ -164,4 +167,56 @@ test('a log with many rotated files had more entries in its checkpoint than a ba
   append('app.log', 'two\n');
   await start({ paths: ['app.log*'] });
   expect(await drained()).toEqual([...old, 'one', 'two']);
+});
+
+test.each(['beginning', 'end'] as const)(
+  'with start: %s, a restart before the server is first reached keeps the files that were rotated meanwhile',
+  async (from) => {
+    const stateFiles = stateFilesIn(await temporaryDirectory());
+    const { at, write, start, stop, drained, registry, until } = await scene({ stateFiles, timings: { lingerMs: 1 } });
+    write('app.log.2', 'history\n');
+    utimesSync(at('app.log.2'), 1000, 1000);
+    await registry.pause();
+    await start({ start: from });
+    await stop();
+    const passTick = (sinceMs = Date.now()): Promise<void> => until(() => Date.now()).toBeGreaterThan(sinceMs + 20);
+    await passTick();
+    write('app.log.1', 'one\n');
+    write('app.log', 'two\n');
+    await passTick();
+    registry.resume();
+    await start({ start: from });
+    expect(await drained()).toEqual(['one', 'two']);
+  },
+);
+
+test('the log warns once of a deleted file that is held open during an outage', async () => {
+  const parts = await scene({ timings: { pollMs: 10, lingerMs: 20 } });
+  const { write, append, remove, start, stored, registry, until, unread, warnings } = parts;
+  write('app.log', 'one\n');
+  await start();
+  await stored('one');
+  await registry.pause();
+  append('app.log', 'two\n');
+  await until(unread).toBe(4);
+  remove('app.log');
+  await until(() => warnings).toHaveLength(1);
+  registry.resume();
+  await stored('one', 'two');
+  expect(warnings).toEqual([expect.stringMatching(/^A deleted file has unread lines.*app\.log/)]);
+});
+
+test('files that are deleted while the cap keeps them closed are in the ledger', async () => {
+  const { write, remove, start, drained, registry, until, unread } = await scene({ openFilesMax: 4 });
+  const names = numbered('f', 8).map((name) => `${name}.log`);
+  for (const name of names) write(name, `${name}\n`);
+  await registry.pause();
+  await start();
+  await until(unread).toBe(8 * 8);
+  await registry.idle();
+  for (const name of names) remove(name);
+  registry.resume();
+  const lostCount = 8 - (await drained()).length;
+  expect(lostCount).toBeGreaterThan(0);
+  expect(registry.losses).toMatchObject(Array(lostCount).fill({ cause: 'deleted', bytes: 8 }));
 });

@@ -253,3 +253,18 @@ test('what matches and cannot be read is named in the status, and once in the le
     unread.map((file) => `unreadable ${file}`),
   );
 });
+
+test('the log warns once of a file that only its name makes a rotation', async () => {
+  const { write, rename, start, stop, arrive, nothingElse, warnings } = await namesScene();
+  const pipeline = to('a', '*.log*');
+  for (const name of ['shop.log', 'shop.2.log', 'shop.log.1']) write(name, `${name}\n`);
+  await start(pipeline);
+  await arrive('a shop.log: shop.log', 'a shop.log: shop.2.log', 'a shop.log: shop.log.1');
+  await stop();
+  rename('shop.log', 'shop.1.log');
+  write('shop.log', 'next\n');
+  await start(pipeline);
+  await arrive('a shop.log: next');
+  await nothingElse();
+  expect(warnings).toEqual([expect.stringMatching(/taken for a rotation.*shop\.2\.log/)]);
+});

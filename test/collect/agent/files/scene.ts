@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import type { PreparedPipeline } from '../../../../src/collect/agent/common/parts.js';
+import type { StateFiles } from '../../../../src/collect/agent/common/state-files.js';
 import { FileCollector } from '../../../../src/collect/agent/files/file-collector.js';
 import { FileResources } from '../../../../src/collect/agent/files/resources.js';
 import type { FileResourcesOptions } from '../../../../src/collect/agent/files/resources.js';
@@ -27,10 +28,12 @@ const timings = {
   lastLineMs: never,
 };
 
-export async function scene(options: FileResourcesOptions & MemoryRegistryOptions = {}) {
+export async function scene(options: FileResourcesOptions & MemoryRegistryOptions & { stateFiles?: StateFiles } = {}) {
   const directory = fs.realpathSync(await temporaryDirectory());
   const at = (name: string): string => path.join(directory, name);
   const registry = new MemoryRegistry(options);
+  const warnings: string[] = [];
+  const warn = (message: string, fields?: object): void => void warnings.push(`${message} ${JSON.stringify(fields)}`);
   let running: { collector: FileCollector; resources: FileResources } | undefined;
 
   const pipeline = async (parts: PipelineParts = {}): Promise<FilesPipeline> => {
@@ -41,7 +44,10 @@ export async function scene(options: FileResourcesOptions & MemoryRegistryOption
   };
   const start = async (...pipelines: PipelineParts[]): Promise<FileCollector> => {
     const resources = new FileResources({ ...options, timings: { ...timings, ...options.timings } });
-    const collector = new FileCollector({ registry, logger: noLogger, labels: { host: 'here' } }, resources);
+    const collector = new FileCollector(
+      { registry, logger: { ...noLogger, warn }, labels: { host: 'here' }, stateFiles: options.stateFiles },
+      resources,
+    );
     running = { collector, resources };
     const prepared = await Promise.all((pipelines.length > 0 ? pipelines : [{}]).map(pipeline));
     expect(await collector.apply(prepared)).toEqual(new Map());
@@ -93,7 +99,7 @@ export async function scene(options: FileResourcesOptions & MemoryRegistryOption
   const append = (name: string, content: string | Buffer): void => fs.appendFileSync(at(name), content);
   const rename = (from: string, to: string): void => fs.renameSync(at(from), at(to));
   const remove = (name: string): void => fs.rmSync(at(name), { recursive: true });
-  const agent = { registry, pipeline, start, stop, until, stored, drained, known, unread, openFiles };
+  const agent = { registry, pipeline, start, stop, until, stored, drained, known, unread, openFiles, warnings };
   return { directory, at, write, append, rename, remove, ...agent };
 }
 

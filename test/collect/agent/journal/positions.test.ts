@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { JournalFile } from '../../../../src/collect/agent/journal/journal-files.js';
-import { planReading, positionsAtEnd } from '../../../../src/collect/agent/journal/positions.js';
+import { backdatedFiles, planReading, positionsAtEnd } from '../../../../src/collect/agent/journal/positions.js';
 
 /** `A:one@:1-5` is the archived file `one`, with the numbers 1 to 5 of the sequence A. */
 function filesOf(text: string): JournalFile[] {
@@ -37,4 +37,19 @@ test('files that are moved away and back are no gap, and are not read again', ()
   const files = filesOf('A:a@:1-5 A:b:6-9');
   const positions = positionsAtEnd(files);
   for (const now of [[], files]) expect(planReading(positions, now, true)).toEqual({ ranges: [], gaps: [] });
+});
+
+test.each([
+  ['an older file is put back', 'A:old@:1-4 A:a:5-9', 50, false, ['old']],
+  ['journald moves its entries to the disk', 'B:disk:1-9', 50, true, ['disk']],
+  ['another host uploads late', 'A:a:5-9 B:b:1-9', 50, false, []],
+  ['a power loss frees numbers', 'A:a@:5-6 A:b:7-8', 101, true, []],
+  ['a file is rotated', 'A:a@:5-9 A:b:10-11', 101, true, []],
+])('when %s, the files that may repeat entries are named once', (_, after, firstMicros, isOfOneMachine, expected) => {
+  const positions = positionsAtEnd(filesOf('A:a:5-9'));
+  positions.get('A')!.cursor = { sequence: 'A', number: 9, micros: 100 };
+  const files = filesOf(after).map((file) => ({ ...file, firstMicros: file.id === 'a' ? 60 : firstMicros }));
+  expect(backdatedFiles(positions, files, isOfOneMachine).map(({ id }) => id)).toEqual(expected);
+  planReading(positions, files, true);
+  expect(backdatedFiles(positions, files, isOfOneMachine)).toEqual([]);
 });

@@ -112,3 +112,13 @@ test('a finding counts the agents with a problem or a failed version, until they
   await clock.advance(60_000);
   expect(registry.findings()).toEqual([]);
 });
+
+test('the finding counts an agent that is too old for the masks of a pipeline of its group', () => {
+  const registry = new AgentRegistry(new ManualClock());
+  registry.record(heartbeat('old'));
+  registry.record(heartbeat('elsewhere', { group: 'db' }));
+  registry.record(heartbeat('new', { redacts: true }));
+  expect(registry.findings(applied(none, ['a'], 0))).toEqual([]);
+  const masked = after(none, none.apply([{ name: 'a', groups: ['web'], definition: '{"mask":"x"}' }], stamp));
+  expect(registry.findings(masked)).toMatchObject([{ code: 'AGENT_FAILING', details: { agents: '1' } }]);
+});
