@@ -13,6 +13,7 @@ import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { readFileArgument } from '../common/file-argument.js';
 import { escapeControls, formatTime } from '../common/format.js';
 import { fileSource, streamSource } from '../input/sources.js';
+import { oldAgentsWarning } from './old-agents.js';
 
 export interface RuleOptions extends CommonOptions {
   readonly topic?: string;
@@ -74,11 +75,13 @@ export const apply: Action = async (context, files, options) => {
     if (mask.length > 0 && !allWriters) context.io.stderr.write(`warning: rule set ${name}: ${notAllWriters}\n`);
   const sets = read.map(({ written }) => written);
   const { signal } = context;
-  const { changes, pendingNodes, stored } = await withClient(options, async ({ ingestRules }) => ({
-    ...(await ingestRules.apply(sets, { resetTopics: options.resetTopics, signal })),
+  const { changes, pendingNodes, stored, oldAgents } = await withClient(options, async (client) => ({
+    ...(await client.ingestRules.apply(sets, { resetTopics: options.resetTopics, signal })),
     // The list only serves a warning, so its failure must not hide that the rules are stored.
-    stored: await ingestRules.list({ signal }).catch(() => []),
+    stored: await client.ingestRules.list({ signal }).catch(() => []),
+    oldAgents: read.some(({ set }) => set.allWriters) ? await oldAgentsWarning(client, signal) : undefined,
   }));
+  if (oldAgents !== undefined) context.io.stderr.write(`warning: ${oldAgents}\n`);
   for (const { name, seesFewerFields } of stored)
     if (seesFewerFields && changes.some((change) => change.name === name))
       context.io.stderr.write(`warning: rule set ${name}: ${fewerFields}\n`);

@@ -25,6 +25,13 @@ async function withRules<Node extends TestNode>(node: Node, file = manualFile): 
   return node;
 }
 
+test('apply warns of agents that are too old to encrypt their checkpoints for it', async () => {
+  const node = await startTestNode();
+  for (const programVersion of ['0.4.0', '0.5.0', '0.10.0'])
+    await callsOf(() => node.node.api)('Heartbeat', { group: 'web', id: programVersion, programVersion });
+  expect((await command(node, 'ingest-rules apply -', manualFile)).errors).toContain('of 1 agent older than 0.5.0');
+});
+
 test('each kind of writer is masked, and its retry is a repeat whatever becomes of the rules', async () => {
   const node = await withRules(await startKafkaNode(['--api-enabled']));
   const kafka = await node.connect();

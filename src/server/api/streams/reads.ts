@@ -240,6 +240,11 @@ export class Reads {
           'was downgraded during the move: upgrade the agent, which then finishes the move.';
         throw new LogboomError('PRODUCER_FENCED', message);
       }
+      if (away === completeCopy) {
+        const message =
+          'an agent was downgraded while it moved to another shard; upgrade it before the topic grows again, or it may repeat lines';
+        this.#parts.environment.logger.warn(message, { stream: request.stream, producerId: request.producerId });
+      }
       const page = await readCheckpointPage(replica.reader, stream, request.producerId, request.pageToken);
       if (page === undefined) return { streamEpoch: stream.epoch };
       const { next, ...rest } = page;

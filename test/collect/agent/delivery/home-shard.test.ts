@@ -5,6 +5,7 @@ import { ProducerWriter } from '../../../../src/client/append/checkpoint-writer.
 import { LogboomClient } from '../../../../src/client/index.js';
 import { HomeShard } from '../../../../src/collect/agent/delivery/home-shard.js';
 import { ProducerTakenError, serverOf, type ShardWriter } from '../../../../src/collect/agent/delivery/server.js';
+import { noLogger, type Logger } from '../../../../src/lib/base/ports/logger.js';
 import { shardName, shardOfKey } from '../../../../src/lib/base/shards.js';
 import { runHere } from '../../../cli/command-runner.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
@@ -46,7 +47,11 @@ const advance = (writer: ShardWriter, position: string): Promise<void> =>
 const placeOf = ({ stream, saved }: ShardWriter): string[] => [stream, String(saved?.get('position'))];
 
 test('after a crash at each step, agents of both releases find the position, and the move is finished', async () => {
-  const { client, open, releasedPosition } = await start();
+  const warned: unknown[] = [];
+  const warn: Logger['warn'] = (message, fields) =>
+    void (message.includes('downgraded') && warned.push(fields?.['stream']));
+  const logger: Logger = { ...noLogger, warn, child: () => logger };
+  const { client, open, releasedPosition } = await start({ flags: ['--partitions=2'], start: { logger } });
   // The steps are the copy, its completion, the commit, and the arrival.
   for (const stepsDone of [0, 1, 2, 3]) {
     for (const growsAgain of [false, true]) {
@@ -76,6 +81,7 @@ test('after a crash at each step, agents of both releases find the position, and
       expect(await releasedPosition(topic), topic).toBe('after');
     }
   }
+  expect(warned).toEqual(['logs-3-false#1', 'logs-3-true#1']);
 });
 
 test('a large checkpoint replaces the one in a shard to which the agent returns, and a rival is noticed', async () => {
