@@ -89,7 +89,7 @@ export class FileCollector implements SourceCollector<FilesPipeline> {
   }
 
   async #ruleOf(pipeline: FilesPipeline): Promise<FileRule> {
-    const { name, topic, source } = pipeline;
+    const { name, source } = pipeline;
     const known = this.#rules.get(pipeline);
     if (known && known.ready === this.#firstRuns.get(name)?.ready) return known;
     const encoding = source.encoding === undefined ? undefined : encodingNamed(source.encoding);
