@@ -129,7 +129,7 @@ function withoutGrace(archive: PartitionArchive): PartitionArchive {
     let useless: ReadonlySet<string> = new Set();
     eager.chunks.observe = (names) => (useless = names);
     eager.chunks.forAtLeast = () => [...useless];
-    return archive.collect({ ...memory, chunks: eager.chunks }, options);
+    return archive.collect({ ...memory, ages: memory.ages, chunks: eager.chunks }, options);
   };
   return replaced(archive, { collect });
 }

@@ -2,7 +2,7 @@ export { needsRestore, onObjectStore } from './common/failures.js';
 export { PartitionArchive } from './archive.js';
 export { isUnusable, lostManifests, unlessUnusable, withSecondRead } from './read/archived-objects.js';
 export type { ChunkSource } from './read/chunk-source.js';
-export { CollectionMemory } from './gc/collector.js';
+export { CollectionMemory, type UnusedAges } from './gc/collector.js';
 export { removeOldVersions } from './gc/old-versions.js';
 export { needsSweep, sweep, takeInventory } from './gc/sweep.js';
 export { defaultSnapshotSizes, type SnapshotOptions } from './common/options.js';

@@ -356,6 +356,21 @@ test.each([0, 1])('a restore does without damaged and missing pages, with a loca
   await paged.expectRestorable({ named });
 });
 
+test('an unreferenced segment keeps its age over restarts, wherever the listing is', async () => {
+  const paged = await Paged.with(80);
+  const last = paged.objects.at(-1)!;
+  const spare = last.replace(/.{16}$/, '0'.repeat(16));
+  paged.store.objects.set(spare, paged.store.objects.get(last)!);
+  let memory = new CollectionMemory();
+  for (let run = 0; run < 20 && Object.keys(memory.ages.chunks).length === 0; run += 1) await paged.collect(1, memory);
+  expect(Object.values(memory.ages.chunks).map((ageMs) => Math.round((2 * ageMs) / graceMs))).toEqual([1]);
+  memory = new CollectionMemory(memory.ages);
+  await paged.collect(1, memory);
+  expect(paged.objects).toContain(spare);
+  await paged.collect(2, memory);
+  expect(paged.objects).toEqual(await paged.namedObjects());
+});
+
 test('a spare object stays while the named one is damaged, wherever the listing is', async () => {
   const paged = await Paged.with(80);
   const object = paged.objects[1]!;

@@ -23,6 +23,8 @@ export interface ArchivingDependencies {
   readonly nodeId: NodeId;
   readonly softwareVersion: string;
   readonly log: PartitionLog;
+  /** The state store's directory. */
+  readonly directory: string;
   readonly machine: Pick<StateMachine<unknown>, 'logicalView' | 'sealedSummary' | 'timeOf'>;
   /** The repository is undefined if none is configured. */
   readonly repository: RepositoryAccess | undefined;

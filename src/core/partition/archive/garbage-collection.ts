@@ -10,6 +10,7 @@ import { CollectionMemory, type ManifestEntry } from '../../snapshot/index.js';
 import type { ArchivingContext, RepositoryGuards } from './archiving-context.js';
 import type { BootstrapHolds } from './bootstrap-holds.js';
 import type { RepositoryAccess } from './repository-access.js';
+import { UnusedObjectsFile } from './unused-objects-file.js';
 
 export interface GarbageCollectionParts extends ArchivingContext {
   readonly bootstrapHolds: Pick<BootstrapHolds, 'isAnyFetching'>;
@@ -20,6 +21,7 @@ export class GarbageCollection {
   /** A run never fails. */
   readonly job: SingleFlight;
   readonly #parts: GarbageCollectionParts;
+  readonly #file: UnusedObjectsFile;
   #memory = new CollectionMemory();
   #observedPlace = '';
   /**
@@ -35,7 +37,8 @@ export class GarbageCollection {
   constructor(parts: GarbageCollectionParts) {
     this.#parts = parts;
     this.job = new SingleFlight(parts.jobs);
-    const { environment, options, jitter } = parts;
+    const { environment, options, jitter, directory } = parts;
+    this.#file = new UnusedObjectsFile(environment, directory);
     this.#scanEveryMs = Math.max(options.collectEveryMs, (jitter * options.graceMs) / 4);
     this.#nextMs = environment.clock.monotonicMs() + this.#scanEveryMs;
     this.#nextScanMs = this.#nextMs;
@@ -76,9 +79,8 @@ export class GarbageCollection {
       await guards.history.verify(archive, signal);
       await this.#verifyArchived(repository);
     }
-    // What was seen unused in another repository or prefix says nothing about this one.
     const place = `${archive.tools.repositoryId}/${archive.clusterId}`;
-    if (place !== this.#observedPlace) this.#memory = new CollectionMemory();
+    if (place !== this.#observedPlace) this.#memory = await this.#file.load(place);
     this.#observedPlace = place;
     const { manifestsKept: keep, hoursKept: keepHourly, recoverableMs, graceMs } = options.keptByCluster?.() ?? options;
     const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
@@ -87,6 +89,7 @@ export class GarbageCollection {
     for (const id of report.damagedSegments) guards.archivedSegments.suspect(id);
     this.#keepsDeletedHistory = report.keepsDeletedHistory;
     environment.logger.debug('snapshot garbage collection finished', { ...report });
+    await this.#file.save(place, this.#memory);
   }
 
   /** Runs before a leader deletes. A lost archived snapshot makes a new one due, and the collection continues. */

@@ -27,6 +27,11 @@
  *
  * A collector that lists manifests after p sees M. A delayed delete request cannot hit a later upload (unique names).
  *
+ * A new process goes on with the ages that the last one has stored. The time in between does not count, so no wall clock is
+ * needed. But E may have come and gone in that time, and the chunk then has an age from before the first manifest that named it.
+ * That age is below G/2 (deadline), and so is what the runs can add between the deletion of E and p. There is no third such span:
+ * a replica's writer reuses only the archived manifest, and if that is deleted meanwhile, a later one is archived and M never is.
+ *
  * Segments are collected like chunks, but a writer may also reuse one that an interrupted attempt has left, however
  * long ago. Its name has the LSN of that attempt. A collector counts it as unreferenced only after it has seen a
  * confirmation of that LSN or a later one, and a writer reuses it only if it sees none after t. The newest confirmation
@@ -66,19 +71,33 @@ import { unlessUnusable, type ArchivedObjects } from '../read/archived-objects.j
 import { onObject } from '../common/failures.js';
 import { hashOfChunkName, newestLsn } from '../format/names.js';
 import { NamedChunks, referencesOf, segmentOf, segmentsFolder } from './named-chunks.js';
-import { type FoundManifest, recoverable, superseded, unreferenced, UselessSince } from './retention.js';
+import { type Ages, type FoundManifest, recoverable, superseded, unreferenced, UselessSince } from './retention.js';
 import { SegmentWindow } from './segment-window.js';
 import { SpareObjects } from './spare-objects.js';
 import type { ManifestEntry, SegmentPage } from '../common/types.js';
 
-/** One process's observations of one partition's snapshots. Starts empty, and must be kept between collections. */
+export type UnusedAges = Readonly<Record<'manifests' | 'confirmations' | 'chunks', Ages>>;
+
+/** One process's observations of one partition's snapshots. It must be kept between collections. */
 export class CollectionMemory {
-  readonly manifests = new UselessSince();
-  readonly confirmations = new UselessSince();
-  readonly chunks = new UselessSince();
+  readonly manifests: UselessSince;
+  readonly confirmations: UselessSince;
+  readonly chunks: UselessSince;
   readonly named = new NamedChunks();
   readonly spares = new SpareObjects(this.named);
-  readonly window = new SegmentWindow();
+  readonly window: SegmentWindow;
+
+  /** @param earlier the `ages` of an earlier process */
+  constructor(earlier?: UnusedAges) {
+    this.manifests = new UselessSince(earlier?.manifests);
+    this.confirmations = new UselessSince(earlier?.confirmations);
+    this.chunks = new UselessSince(earlier?.chunks);
+    this.window = new SegmentWindow(Object.keys(earlier?.chunks ?? {}));
+  }
+
+  get ages(): UnusedAges {
+    return { manifests: this.manifests.ages, confirmations: this.confirmations.ages, chunks: this.chunks.ages };
+  }
 }
 
 export interface CollectionOptions extends ObjectOptions {

@@ -76,13 +76,26 @@ export function unreferenced(chunks: Iterable<string>, manifests: Iterable<Itera
   return left;
 }
 
-/**
- * Tracks how long each object has been continuously seen unused, by scans that are not too far apart. It is kept in
- * memory for one partition, so all ages restart with a new process.
- */
+/** The milliseconds for which each object has been seen unused, by its name. */
+export type Ages = Readonly<Record<string, number>>;
+
+/** Tracks how long each object of one partition has been continuously seen unused, by scans that are not too far apart. */
 export class UselessSince {
   readonly #since = new Map<string, number>();
   #lastBeganMs: number | undefined;
+  #earlier: ReadonlyMap<string, number>;
+
+  /** @param earlier the `ages` of an earlier process, which go on at the first scan; the time in between does not count */
+  constructor(earlier: Ages = {}) {
+    this.#earlier = new Map(Object.entries(earlier));
+  }
+
+  /** The ages are those of the last scan. */
+  get ages(): Ages {
+    const atMs = this.#lastBeganMs ?? 0;
+    const ages = [...this.#since].map(([name, sinceMs]) => [name, Math.floor(atMs - sinceMs)] as const);
+    return Object.fromEntries([...this.#earlier, ...ages].filter(([, ageMs]) => ageMs > 0));
+  }
 
   /**
    * Records one scan. An object's age runs from the end of the first scan that saw it unused to the start of the
@@ -96,7 +109,9 @@ export class UselessSince {
     if (this.#lastBeganMs !== undefined && endedMs - this.#lastBeganMs > gapMsMax) this.#since.clear();
     this.#lastBeganMs = beganMs;
     for (const name of this.#since.keys()) if (!useless.has(name)) this.#since.delete(name);
-    for (const name of useless) if (!this.#since.has(name)) this.#since.set(name, endedMs);
+    for (const name of useless)
+      if (!this.#since.has(name)) this.#since.set(name, endedMs - (this.#earlier.get(name) ?? 0));
+    this.#earlier = new Map();
   }
 
   /** The objects that were unused for at least `ageMs`, as of the last scan. */

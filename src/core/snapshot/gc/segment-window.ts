@@ -33,11 +33,16 @@ export class SegmentWindow {
   /** Where the next stretch begins; undefined before a run has been completed. */
   #nextAfter: string | undefined;
   /** The unreferenced objects and their sizes, in the order of their names. */
-  #watched: (readonly [string, number])[] = [];
+  #watched: (readonly [string, number])[];
   /** Those of them whose segments have another object in a manifest, in the same order. */
   #spares: string[] = [];
   /** The names of the pages that have no segment of the other watched objects. */
   #judged: ReadonlySet<string> = new Set();
+
+  /** @param unreferenced the names that an earlier process has watched, whose sizes are not known */
+  constructor(unreferenced: readonly string[] = []) {
+    this.#watched = toWatch(unreferenced.map((name) => [name, 0]));
+  }
 
   /** Lists the next stretch, and returns the size of each object to look at. */
   async open({ tools, prefixes }: ArchivedObjects, options: ObjectOptions): Promise<Map<string, number>> {
@@ -71,13 +76,17 @@ export class SegmentWindow {
     const ids = [...pages].map(({ firstId }) => firstId);
     this.#judged = new Set([...pages].map(({ name }) => name));
     const spared = new Set(spares);
-    this.#watched = [...unreferenced]
-      .filter(([name]) => name.startsWith(segmentsFolder))
-      .slice(0, watchedMax)
-      .sort(([one], [other]) => (one < other ? -1 : 1));
+    this.#watched = toWatch(unreferenced);
     this.#spares = this.#watched.map(([name]) => name).filter((name) => spared.has(name));
     if (this.#through === end) this.#nextAfter = segmentsFolder;
     else if (this.#nextAfter !== undefined || ids.length === 0) this.#nextAfter = this.#through;
     else this.#nextAfter = segmentsFolder + beforeObjectsOf(ids[nextInteger(random, ids.length)] ?? 0);
   }
+}
+
+function toWatch(unreferenced: Iterable<readonly [string, number]>): (readonly [string, number])[] {
+  return [...unreferenced]
+    .filter(([name]) => name.startsWith(segmentsFolder))
+    .slice(0, watchedMax)
+    .sort(([one], [other]) => (one < other ? -1 : 1));
 }

@@ -456,6 +456,32 @@ describe('a snapshot of a group of three', () => {
     });
   });
 
+  it('is collected by a node that restarts within each grace period, for which only its uptime counts', async () => {
+    const objects = sharedObjects();
+    const over = { manifestsKept: 1, collectEveryMs: 1000, graceMs: 10_000 };
+    await singleNode(16, archived(objects, over), async (node, group) => {
+      await group.until(() => node.repository?.problem === '');
+      const names = (folder: string): string[] => [...objects.objects.keys()].filter((name) => name.includes(folder));
+      for (const value of ['one', 'two']) {
+        await group.propose(node, value);
+        await node.replica.snapshot();
+      }
+      const unused = names('/chunks/')[0]!.replace(/\w{16}$/, 'f'.repeat(16));
+      objects.objects.set(unused, { bytes: new Uint8Array(5), modifiedUnixMs: 0 });
+      const run = async (times: number): Promise<[number, boolean]> => {
+        for (let time = 0; time < times; time += 1) {
+          node.crash('power');
+          await group.world.sleep(20_000);
+          await node.start();
+          await group.world.sleep(4900);
+        }
+        return [names('/manifests/').length, objects.objects.has(unused)];
+      };
+      expect(await run(2)).toEqual([2, true]);
+      expect(await run(5)).toEqual([1, false]);
+    });
+  });
+
   it('is kept as the first of its hour, while later ones are collected', async () => {
     const objects = sharedObjects();
     const over = { manifestsKept: 1, hoursKept: 1, collectEveryMs: 1000, graceMs: 10_000 };

@@ -74,6 +74,15 @@ describe('since when something is of no use', () => {
     expect(since.forAtLeast(36)).toEqual([]);
   });
 
+  test('goes on with the ages of an earlier process, without the time in between, unless it was of use', () => {
+    const since = new UselessSince({ a: 30, b: 30 });
+    since.observe(new Set(['a']), at(1000));
+    expect(since.ages).toEqual({ a: 30 });
+    since.observe(new Set(['a', 'b']), at(1010));
+    since.observe(new Set(['a', 'b']), at(1020));
+    expect(since.ages).toEqual({ a: 50, b: 10 });
+  });
+
   test('begins anew when it was of use in between, or when nobody looked for long', () => {
     const since = new UselessSince();
     since.observe(new Set(['a', 'b']), at(0));
