@@ -101,14 +101,18 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
       partitions: 32,
       newTopics: { maxShards: 32, retentionForAll: true },
     });
+    expect(configurationOf(await byDefault(), 1, { ...sizing, retentionForAll: 'auto' })).toMatchObject({
+      newTopics: { retentionForAll: 'auto' },
+    });
     const config = { partitions: 16, newTopics: { maxShards: 0, retentionForAll: false } };
     expect(configurationOf(await renderChart({ ...ownTls, server: { config } }), 1, sizing)).toMatchObject(config);
   });
 
   test('the notes say so if topics that are made by hand get the default retention', async () => {
-    const notesOf = (retentionForAll: boolean): Promise<string> =>
+    const notesOf = (retentionForAll: boolean | 'auto'): Promise<string> =>
       renderNotes({ ...ownTls, server: { config: { newTopics: { retentionForAll } } } });
     expect(await notesOf(true)).toContain('deletes its records after 7d, also one that you create by hand');
+    expect(await notesOf('auto')).toContain('by hand.\nA restored cluster keeps the records of such topics');
     expect(await notesOf(false)).not.toContain('deletes its records');
   });
 

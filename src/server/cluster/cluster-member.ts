@@ -154,7 +154,7 @@ export class ClusterMember {
     this.leaders = new Leaders(leadership.routingView(view), clock);
     this.partitions = partitionsOf(view, replicas);
     this.kafkaAddresses = new ListenerAddresses('kafka', links, clock);
-    this.settings = new SettingsComparison({ clock, configuration, nodeId, view, links });
+    this.settings = new SettingsComparison({ clock, configuration, nodeId, view, links, enrollment });
     this.#tables = new TableFollower({
       environment,
       enrollment,

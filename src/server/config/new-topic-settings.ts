@@ -1,7 +1,7 @@
 /** The defaults for topics that are created without settings of their own. */
 import { topicShardsMax } from '../../lib/base/shards.js';
 import { dayMs } from '../../lib/base/units.js';
-import { bytes, durationMs, flag, integer, oneOf } from './setting-kinds.js';
+import { bytes, durationMs, flagOrAuto, integer, oneOf } from './setting-kinds.js';
 
 export const newTopicSettings = {
   newTopics: {
@@ -35,10 +35,10 @@ export const newTopicSettings = {
       max: 2 ** 50,
       description: 'Retention by size, per shard, for a topic that is created automatically; 0 means no limit.',
     }),
-    retentionForAll: flag({
+    retentionForAll: flagOrAuto({
       default: false,
       description:
-        'Also gives newTopics.retentionAgeMs and newTopics.retentionBytes to a topic that is created by hand, if its creator names neither limit (docs/overview/topics.md).',
+        'Also gives newTopics.retentionAgeMs and newTopics.retentionBytes to a topic that is created by hand, if its creator names neither limit; auto means only in a cluster that was formed with auto, and so in no restored one (docs/overview/topics.md).',
     }),
     deleteEmptyAfterMs: durationMs({
       default: 0,

@@ -204,3 +204,26 @@ test('the partition of the groups is the newer one: checkpoints that are ahead a
   await append(call, 'web', 4);
   expect(await checkpointsOf(call, 'reader')).toEqual([2]);
 });
+
+test('retentionForAll: auto holds in a cluster that was formed with it, and in no older or restored one', async () => {
+  const root = await temporaryDirectory();
+  const repository = `--snapshots-repository=${root}/snapshots`;
+  let count = 0;
+  const retentionIn = async (name: string, forAll: string): Promise<number | undefined> => {
+    const flags = [repository, '--new-topics-retention-age-ms=1h', `--new-topics-retention-for-all=${forAll}`];
+    const { node, stop } = await startTestNode({ directory: `${root}/${name}`, flags });
+    const call = callsOf(() => node.api);
+    const { topic } = await call('CreateTopic', { name: `t${count++}` });
+    if (count === 1) for (const partition of [1, 2]) await eventually(() => call('CreateSnapshot', { partition }));
+    await stop();
+    return topic?.config?.retentionAgeMs;
+  };
+  expect(await retentionIn('old', 'false')).toBe(0);
+  expect(await retentionIn('old', 'auto')).toBe(0);
+  const restore = ['snapshot', 'restore', repository, '--partitions=2', '--wal-segment-bytes=32MiB'];
+  expect(await runHere([...restore, `--data-dir=${root}/restored`])).toMatchObject({ code: 0 });
+  expect(await retentionIn('restored', 'auto')).toBe(0);
+  expect(await retentionIn('restored', 'true')).toBe(3_600_000);
+  expect(await retentionIn('new', 'auto')).toBe(3_600_000);
+  expect(await retentionIn('new', 'auto'), 'after a restart').toBe(3_600_000);
+});

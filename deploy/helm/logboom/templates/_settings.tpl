@@ -4,7 +4,7 @@
 {{- with include "logboom.sizing" . | fromYaml -}}
 {{- $defaults = mustMergeOverwrite $defaults (dict "partitions" (int .partitions) "newTopics" (dict "maxShards" (int .maxShards))) -}}
 {{- if .retentionForAll -}}
-{{- $defaults = mustMergeOverwrite $defaults (dict "newTopics" (dict "retentionForAll" true)) -}}
+{{- $defaults = mustMergeOverwrite $defaults (dict "newTopics" (dict "retentionForAll" (eq .retentionForAll "auto" | ternary "auto" true))) -}}
 {{- end -}}
 {{- end -}}
 {{- mustMergeOverwrite $defaults (deepCopy .Values.server.config) | toYaml -}}
@@ -14,6 +14,7 @@
 The partitions and shards that the chart has chosen, or nothing. Volumes open only with the number of partitions that they were made with, so
 the chart chooses only when it sees that the cluster is new. `helm template` sees nothing: it gets no list at all, and not an empty one.
 Only a new cluster gets `retentionForAll` too, because the users of an older one may count on hand-made topics that keep everything.
+The chart cannot see a restore, or old volumes that have no claims yet. The servers can, so it chooses `auto`.
 */}}
 {{- define "logboom.sizing" -}}
 {{- $name := include "logboom.name" . -}}
@@ -28,7 +29,7 @@ Only a new cluster gets `retentionForAll` too, because the users of an older one
 {{- /* Each of ten times the nodes can lead a partition, up to the 64 nodes that a cluster may have. */ -}}
 {{- $nodes := int .Values.server.replicas -}}
 {{- $partitions := .Values.server.config.partitions | default (eq $nodes 1 | ternary 16 (eq $nodes 3 | ternary 32 64)) -}}
-{{- $sizing = dict "partitions" (int $partitions) "maxShards" (min $partitions 256) "retentionForAll" true -}}
+{{- $sizing = dict "partitions" (int $partitions) "maxShards" (min $partitions 256) "retentionForAll" "auto" -}}
 {{- end -}}
 {{- end -}}
 {{- toYaml $sizing -}}

@@ -14,6 +14,6 @@ data:
   partitions: {{ quote .partitions }}
   maxShards: {{ quote .maxShards }}
   {{- if .retentionForAll }}
-  retentionForAll: "true"
+  retentionForAll: {{ quote .retentionForAll }}
   {{- end }}
 {{- end }}

@@ -30,6 +30,8 @@ export interface FormationRecord {
   readonly replicationFactor: number;
   /** The initial members, in id order. A member's position, from 1, is its replica id in the metadata group. */
   readonly members: readonly NodeDescription[];
+  /** Whether the founder had `newTopics.retentionForAll: auto`. A restore never sets this. */
+  readonly retentionForAll?: true | undefined;
   /** This is undefined on an initial member that still has its first metadata replica. */
   readonly seat?: MetadataSeat | undefined;
 }
@@ -70,6 +72,7 @@ export const formationRecordSchema: z.ZodType<FormationRecord> = z.object({
   partitionCount: z.int().min(1),
   replicationFactor: z.int().min(1),
   members: z.array(nodeDescriptionSchema).min(1).refine(areDistinct, twinsIssue),
+  retentionForAll: z.literal(true).optional(),
   seat: z
     .object({
       replicaId: z.int().min(1).transform(asReplicaId),

@@ -63,7 +63,10 @@ export class FormationHost {
   }
 
   /** See `joinFormation`. */
-  form(signal: AbortSignal, autoJoin: boolean): Promise<FormationRecord | 'join'> {
+  form(
+    signal: AbortSignal,
+    choices: Pick<FormationParts, 'autoJoin' | 'retentionForAll'>,
+  ): Promise<FormationRecord | 'join'> {
     const { environment, directory, own, links } = this.#parts;
     const { listed } = own();
     const promise = this.#promise;
@@ -77,7 +80,7 @@ export class FormationHost {
       askPromise: async ({ linkAddress }) =>
         decodePromiseResponse(await links.callAt(linkAddress, promiseMethod, encodePromiseRequest(listed))),
       inits: this.#inits,
-      autoJoin,
+      ...choices,
       signal,
     });
   }

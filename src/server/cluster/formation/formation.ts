@@ -54,6 +54,8 @@ export interface FormationParts {
   readonly inits: InitRequests;
   /** Ask to join a cluster that was formed without this node, even if its members do not list this node. */
   readonly autoJoin?: boolean;
+  /** See `FormationRecord.retentionForAll`. */
+  readonly retentionForAll?: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -132,7 +134,10 @@ function askAll({ own, ask }: FormationParts): Promise<FormationResponse[]> {
   );
 }
 
-function newRecord({ environment, own }: FormationParts, members: FormationRecord['members']): FormationRecord {
+function newRecord(
+  { environment, own, retentionForAll }: FormationParts,
+  members: FormationRecord['members'],
+): FormationRecord {
   const { random, clock } = environment;
   return {
     clusterId: nextIdentity(random).toString(16).padStart(14, '0'),
@@ -143,5 +148,6 @@ function newRecord({ environment, own }: FormationParts, members: FormationRecor
     replicationFactor:
       members.length < own.listed.length ? Math.min(own.replicationFactor, members.length) : own.replicationFactor,
     members,
+    ...(retentionForAll && { retentionForAll }),
   };
 }

@@ -105,7 +105,8 @@ export class Enrollment {
     const { environment, directory, configuration, links, signal } = this.#parts;
     const { nodes, join, autoJoin } = configuration.cluster;
     if (join.length === 0) {
-      const formed = await this.#formation.form(signal, autoJoin);
+      const retentionForAll = configuration.newTopics.retentionForAll === 'auto';
+      const formed = await this.#formation.form(signal, { autoJoin, retentionForAll });
       if (formed !== 'join') return formed;
     }
     const listed = nodes.filter(({ id }) => id !== this.#self.id).map(({ linkAddress }) => linkAddress);

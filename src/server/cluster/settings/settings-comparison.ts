@@ -9,6 +9,7 @@ import type { NodeId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Configuration } from '../../config/index.js';
 import type { ClusterView } from '../common/cluster-view.js';
+import type { Enrollment } from '../membership/enrollment.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
 import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
 import { agreedConfiguration, reportOf, type SettingsReport } from './compared-settings.js';
@@ -19,6 +20,7 @@ export interface SettingsComparisonParts {
   readonly nodeId: NodeId;
   readonly view: Pick<ClusterView, 'state' | 'presentNodes'>;
   readonly links: Pick<ClusterLinks, 'hellos' | 'call' | 'handle'>;
+  readonly enrollment: Pick<Enrollment, 'record'>;
 }
 
 /** Whatever deletes by a setting, or gives one to a new topic, reads it here. */
@@ -31,7 +33,6 @@ const reportSchema = z.record(z.string(), z.union([z.number(), z.boolean(), z.st
 
 export class SettingsComparison {
   readonly #parts: SettingsComparisonParts;
-  readonly #own: SettingsReport;
   readonly #reports = new Map<NodeId, SettingsReport>();
   /** The exchange over each connection, by its hello. One that has failed is dropped, so that it is repeated. */
   readonly #exchanges = new WeakMap<object, Promise<void>>();
@@ -42,8 +43,6 @@ export class SettingsComparison {
 
   constructor(parts: SettingsComparisonParts) {
     this.#parts = parts;
-    this.#own = reportOf(parts.configuration);
-    this.#note(parts.nodeId, this.#own);
     this.#checks = new PeriodicTask(parts.clock, checkEveryMs, () => void this.compare());
     this.#send = serveJsonCall<SettingsReport, SettingsReport>(parts.links, {
       name: 'settings',
@@ -59,8 +58,8 @@ export class SettingsComparison {
   /** The reports of the members that this node has heard since its start, and its own. */
   get reports(): ReadonlyMap<NodeId, SettingsReport> {
     const { nodeId, view } = this.#parts;
-    const members = new Set([nodeId, ...(view.presentNodes ?? []).map(({ id }) => id)]);
-    return new Map([...this.#reports].filter(([id]) => members.has(id)));
+    const members = new Set(view.presentNodes?.map(({ id }) => id));
+    return new Map([[nodeId, this.#own], ...[...this.#reports].filter(([id]) => members.has(id))]);
   }
 
   /** The configuration with the values that delete least. Until a majority has reported, they only shape new topics. */
@@ -77,7 +76,16 @@ export class SettingsComparison {
   get overdue(): NodeId[] {
     const { clock, view } = this.#parts;
     if (this.#hasMajority || clock.monotonicMs() - (this.#pausedSinceMs ?? Infinity) < usualPauseMs) return [];
-    return (view.presentNodes ?? []).map(({ id }) => id).filter((id) => !this.#reports.has(id));
+    const { reports } = this;
+    return (view.presentNodes ?? []).map(({ id }) => id).filter((id) => !reports.has(id));
+  }
+
+  /** What `auto` means is known once the node is a member, which is before it has peers or takes requests. */
+  get #own(): SettingsReport {
+    const { configuration, enrollment } = this.#parts;
+    const report = reportOf(configuration);
+    if (configuration.newTopics.retentionForAll !== 'auto') return report;
+    return { ...report, 'newTopics.retentionForAll': enrollment.record?.retentionForAll ?? false };
   }
 
   get #hasMajority(): boolean {

@@ -71,7 +71,12 @@ async function describe(
     throw new KafkaRefusal(ErrorCode.invalidRequest, 'only topics and brokers have configs');
   }
   const { config } = await findTopic(parts, resourceName, context);
-  return configsOf(parts.configuration, resourceName, parts.cluster.placementOf(resourceName).replicas.length, config);
+  return configsOf(
+    parts.cluster.settings.agreed,
+    resourceName,
+    parts.cluster.placementOf(resourceName).replicas.length,
+    config,
+  );
 }
 
 async function alter(

@@ -113,7 +113,12 @@ async function create(
     topicId: topicIdOf(name),
     numPartitions: shards,
     replicationFactor: replicas,
-    configs: configsOf(parts.configuration, name, replicas, answer?.topic?.config ?? { ...defaults, ...config }),
+    configs: configsOf(
+      parts.cluster.settings.agreed,
+      name,
+      replicas,
+      answer?.topic?.config ?? { ...defaults, ...config },
+    ),
   };
 }
 
