@@ -6,10 +6,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isLogboomError, messageOf } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
-import { topicSettings } from '../../lib/base/topic-settings.js';
+import { retentionNames, topicSettings } from '../../lib/base/topic-settings.js';
 import type { LogboomClient, PipelineInfo, TopicInfo } from '../../client/index.js';
 import { resourceKeyOf, type Resource } from './resources.js';
-import type { SpecFailure, SpecOutcome } from './status.js';
+import { conflictWords, hasLostConflict, type SpecFailure, type SpecOutcome } from './status.js';
 import {
   isOperatorPipeline,
   pipelineName,
@@ -101,7 +101,13 @@ export class Reconciliation {
         (key) => (other.settings[key] ?? settings[key]) !== (settings[key] ?? other.settings[key]),
       );
       if (differing === undefined) continue;
-      const message = `spec.${specFieldOf(differing)}: the LogPipeline ${other.name} has the same topic and another value; make them equal, or leave it out here`;
+      const message = `spec.${specFieldOf(differing)}: the LogPipeline ${other.name} has ${conflictWords}; make them equal, or leave it out here`;
+      return { reason: 'TopicConflict', message };
+    }
+    // Whoever deletes the resource that won a conflict does not mean to apply the retention of the one that lost.
+    const lowered = hasLostConflict(resource) ? loweredLimit(settings, this.#topics.get(topic)) : undefined;
+    if (lowered !== undefined) {
+      const message = `spec.${specFieldOf(lowered)}: another LogPipeline had ${conflictWords}, and this one would delete records; to accept that, change the spec, or create the resource again`;
       return { reason: 'TopicConflict', message };
     }
     this.#claims.set(topic, [...claims, { name, settings }]);
@@ -147,6 +153,10 @@ export class Reconciliation {
     for await (const { name } of client.groups.list({ topic, signal })) if (name === consumerGroup) return;
     await client.groups.reset(consumerGroup, { topic, to: 'oldest', signal });
   }
+}
+
+function loweredLimit(settings: TopicSpec, topic: TopicInfo | undefined): keyof TopicSpec | undefined {
+  return topic && retentionNames.find((name) => (settings[name] || Infinity) < (topic[name] || Infinity));
 }
 
 function failureOf(error: unknown): SpecFailure {

@@ -33,6 +33,14 @@ export const reasons = [
 const errorsMax = 10;
 const messageLengthMax = 1000;
 
+/** The operator stores nothing but the status, so these words in its message tell a lost conflict from a protected topic. */
+export const conflictWords = 'the same topic and another value';
+
+export function hasLostConflict({ metadata, status }: Resource): boolean {
+  const condition = status?.conditions?.[0];
+  return condition?.observedGeneration === metadata.generation && condition.message.includes(conflictWords);
+}
+
 /** The status has no times but that of the last transition, so an unchanged state writes nothing. */
 export function resourceStatusOf(
   resource: Resource,
@@ -75,6 +83,7 @@ export function resourceStatusOf(
 
 /** Returns the status while Logboom is unreachable, which keeps the names and drops the agents' reports. */
 export function unknownStatus(resource: Resource, message: string, now: Date): Status {
+  if (resource.status && hasLostConflict(resource)) return resource.status;
   const { agents: _agents, errors: _errors, ...names } = resource.status ?? {};
   return { ...names, ...withVerdict(resource, { status: 'Unknown', reason: 'ServerError', message }, now) };
 }

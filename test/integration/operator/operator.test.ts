@@ -137,6 +137,20 @@ test('a refused resource says why, creates nothing, and holds up no other', asyn
   expect(await client.pipelines.history('kubernetes.shop_c')).toHaveLength(1);
 });
 
+test('a resource that lost a conflict does not lower the retention when the winner is deleted', async () => {
+  const { api, client, start, verdictOf } = await withCluster();
+  const ageMs = async () => (await client.topics.get('k8s.shop.web')).retentionAgeMs;
+  api.apply('shop/first', { topic: 'web', retention: { age: '30d' } });
+  api.apply('shop/second', { topic: 'web', retention: { age: '1d' } });
+  await start();
+  await expect.poll(verdictOf('shop/second')).toMatch(/^False TopicConflict: .* first has/);
+  api.delete('shop/first');
+  await expect.poll(verdictOf('shop/second')).toMatch(/^False TopicConflict: .* would delete records/);
+  expect(await ageMs()).toBe(30 * dayMs);
+  api.apply('shop/second', { topic: 'web', retention: { age: '24h' } });
+  await expect.poll(ageMs).toBe(dayMs);
+});
+
 test('a topic follows what its resources say of it, and nothing else', async () => {
   const { api, client, asAgent, start, verdictOf } = await withCluster();
   const topic = () => client.topics.get('k8s.shop.web');
