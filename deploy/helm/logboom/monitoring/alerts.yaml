@@ -28,9 +28,9 @@ groups:
           summary: 'Partitions on {{ $labels.instance }} whose log is not trimmed: {{ $value }}.'
           runbook: docs/operate/alerts.md#logboomtrimmingheld
       - alert: LogboomSnapshotTooOld
-        # An idle partition needs no new snapshots.
+        # An idle partition needs no new snapshots. The bytes begin at 0 with each process, but the age outlasts a restart.
         expr: |
-          max by (cluster, namespace, job, partition) (logboom_partition_unarchived_bytes) > 0
+          max by (cluster, namespace, job, partition) (logboom_partition_unarchived_bytes > 0 or logboom_partition_unarchived_age_seconds) > 0
           unless on (cluster, namespace, job, partition) changes(logboom_partition_lsn{kind="archived"}[10m]) > 0
         for: 3h
         labels: { severity: warning }
