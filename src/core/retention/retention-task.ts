@@ -8,6 +8,8 @@ import { SingleFlight } from '../../lib/async/background-jobs.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import { firstFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
+import { auditTopics } from '../../lib/base/shards.js';
+import { hourMs } from '../../lib/base/units.js';
 import { sleep, toSystemMs, trustedWallMs } from '../../lib/base/ports/clock.js';
 import {
   batchHolding,
@@ -121,6 +123,7 @@ export class RetentionTask {
   readonly #startedMs: number;
   #distrustedUntilMs = Number.NEGATIVE_INFINITY;
   #hasLoggedRestore = false;
+  #warnedOfAuditMs = Number.NEGATIVE_INFINITY;
   /**
    * Limits the current round's waits for the repository, so that an outage blocks neither other streams nor physical
    * deletion.
@@ -348,9 +351,21 @@ export class RetentionTask {
         // The stream's settings have changed meanwhile, so its retention may now be longer.
         if (this.replica.machine.streamById(streamId)?.config !== stream.config) return;
         const result = await this.#propose(held);
-        if (result.type === 'first-seq-set') this.#trimmedRecords.add(Math.max(0, result.firstSeq - stream.firstSeq));
+        if (result.type !== 'first-seq-set') return;
+        this.#trimmedRecords.add(Math.max(0, result.firstSeq - stream.firstSeq));
+        if (auditTopics.includes(stream.name)) this.#warnIfDisplaced(stream);
       });
     }
+  }
+
+  /** Anybody who may read can fill an audit topic, and so shorten the time that it covers. */
+  #warnIfDisplaced({ name, storedBytes, config: { retentionBytes } }: StreamView): void {
+    const { clock, logger } = this.#environment;
+    const isFull = retentionBytes > 0 && storedBytes > retentionBytes;
+    if (!isFull || clock.monotonicMs() < this.#warnedOfAuditMs + hourMs) return;
+    this.#warnedOfAuditMs = clock.monotonicMs();
+    const advice = `export it, or raise the limit with \`logboom topic update ${name} --retention-bytes SIZE\``;
+    logger.warn(`${name} is full, and loses its oldest events early: ${advice}`, { topic: name, retentionBytes });
   }
 
   /** A hold or a longer retention may have been lost with the old cluster, and the operator needs time to set it again. */

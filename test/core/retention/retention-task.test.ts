@@ -146,6 +146,16 @@ async function fill(stream: string, batches: number): Promise<void> {
   }
 }
 
+test('an audit topic that loses events for lack of room is warned of, once an hour', async () => {
+  const task = makeTask();
+  for (const name of ['s', 'logboom.audit.reads']) partition.create(name, { retentionBytes: 25 });
+  for (const name of ['s', 'logboom.audit.reads', 'logboom.audit.reads']) {
+    await fill(name, 10);
+    await round(task);
+  }
+  expect(warnings).toEqual([{ topic: 'logboom.audit.reads', retentionBytes: 25 }]);
+});
+
 test('the leader moves first seqs; what is gone is given back in steps', async () => {
   partition.create('s', { retentionBytes: 25 });
   partition.create('kept');
