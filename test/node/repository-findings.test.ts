@@ -22,9 +22,10 @@ test('an unusable repository is reported before a snapshot is due, until it is m
   writeFileSync(identity, 'damaged');
   const node = await startTestNode({ flags: [`--snapshots-repository=${repository}`] });
   const details = { cause: expect.stringContaining('repository.json') as string };
+  const action = expect.stringContaining('the lag of a group that is there may show too high') as string;
   await expect
     .poll(() => findingsOf(node))
-    .toMatchObject([{ code: 'REPOSITORY_UNUSABLE', severity: 'degraded', nodes: [1], details }]);
+    .toMatchObject([{ code: 'REPOSITORY_UNUSABLE', severity: 'degraded', nodes: [1], details, action }]);
   rmSync(identity);
   await expect.poll(() => findingsOf(node)).toEqual([]);
 });

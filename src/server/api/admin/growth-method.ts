@@ -18,6 +18,8 @@ import type { ClusterNodes } from './cluster-nodes.js';
 import type { StreamGrowth } from './stream-growth.js';
 
 const listedMax = 10;
+/** Below this, labels and framing can outweigh the lines. */
+const comparedBytesMin = 2 ** 20;
 
 export interface GrowthParts {
   readonly clock: Clock;
@@ -59,7 +61,8 @@ export class GrowthMethod {
       const { sources, truncated, gaps } = await this.#search(topics, report.windowMs, context);
       const fastest = sources.toSorted((left, right) => right.bytes - left.bytes).slice(0, listedMax);
       const problem = truncated ? 'there are more than query.sources, and only those were compared' : gaps[0]?.message;
-      return { sources: fastest.map((source) => sourceGrowth(source, report.windowMs)), sourcesProblem: problem ?? '' };
+      const sourcesProblem = problem ?? unexplained(report, topics, sources);
+      return { sources: fastest.map((source) => sourceGrowth(source, report.windowMs)), sourcesProblem };
     } catch (error) {
       context.signal.throwIfAborted();
       if (!isLogboomError(error)) throw error;
@@ -81,6 +84,18 @@ export class GrowthMethod {
       return response.decode(Buffer.isBuffer(answer) ? answer : response.encode(answer));
     });
   }
+}
+
+/** Topics are measured by what was appended, but a search finds their sources by event time. */
+function unexplained({ topics, windowMs }: Report, searched: readonly string[], sources: readonly Source[]): string {
+  const rates = sources.map((source) => ({ ...sourceGrowth(source, windowMs), bytes: source.bytes }));
+  const names = topics.flatMap(({ topic, appendedBytesPerSecond }) => {
+    const appendedBytes = (appendedBytesPerSecond * windowMs) / 1000;
+    const foundBytes = rates.reduce((sum, source) => (source.topic === topic ? sum + source.bytes : sum), 0);
+    return searched.includes(topic) && appendedBytes >= comparedBytesMin && foundBytes < appendedBytes / 4 ? topic : [];
+  });
+  if (names.length === 0) return '';
+  return `recent lines explain little of the growth of ${names.join(', ')}; a source that sends lines with old times does not show`;
 }
 
 /** Idle shards stay, because they count for the size of their topic. */

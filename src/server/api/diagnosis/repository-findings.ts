@@ -24,7 +24,8 @@ function findingOf({ code, message, details }: Cause, reporters: readonly Node[]
         severity: 'degraded',
         what: `${reporters.map(({ name }) => name).join(', ')} cannot use the snapshot repository: ${message}`,
         action:
-          'Fix the cause; see docs/operate/object-storage.md. Nodes retry automatically. Until then, these nodes take no snapshots, and trimming may wait.',
+          'Fix the cause; see docs/operate/object-storage.md. Nodes retry automatically. Until then, these nodes take no snapshots, and trimming may wait. ' +
+          'Reads of tiered history may fail, and the lag of a group that is there may show too high.',
         nodes,
         details: { cause: message },
       });

@@ -114,3 +114,12 @@ test('each shard counts once, and neither a silent node nor a search that hangs 
     sourcesProblem: expect.stringContaining('the search took over') as string,
   });
 });
+
+test('it says so if the sources do not explain the growth of a topic, as when one sends old files', async () => {
+  const streams = { windowMs: 5000, rates: () => [stream('a', 1e6), stream('b', 1e6), stream('small', 10)] };
+  const listSources = async () => ({ sources: [{ labels: [{ key: 'topic', value: 'a' }], bytes: 4e6, records: 1 }] });
+  const parts = { streams, queries: () => ({ listSources }) };
+  expect(await describeWith(parts as never, { a: 'read', b: 'read', small: 'read' })).toMatchObject({
+    sourcesProblem: expect.stringContaining('little of the growth of b;') as string,
+  });
+});
