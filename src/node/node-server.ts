@@ -57,6 +57,7 @@ import { StopSequence } from './stop-sequence.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
 import type { ClusterMember, PeerChecks } from '../server/cluster/for-node.js';
 import type { NodeManager } from '../server/cluster/index.js';
+import { PartFiles } from '../services/protocols/shippers/fluent/part-files.js';
 import type { MakeGrpcServer, ServesGrpc } from '../services/protocols/grpc/grpc-server.js';
 import type { ArchiveService, ArchiveServiceParts } from '../services/export/archive/archive-service.js';
 import type { ExportPorts } from '../services/export/common/ports.js';
@@ -348,6 +349,7 @@ export class NodeServer {
     const { nameTopics } = this.#parts;
     const dashboards = nameTopics && this.#run(new DashboardService(parts, nameTopics));
     const owned = [alerts, exports, dashboards].flatMap((service) => service?.owned ?? []);
+    const partFiles = new PartFiles(parts.environment, parts.dataDirectory);
     const erasures = this.#run(
       new ErasureService({
         ...parts,
@@ -355,6 +357,7 @@ export class NodeServer {
         clusterId: () => this.clusterId,
         sealing: this.#storage.sealing,
         purge: (lsns) => this.#storage.purge(lsns),
+        unsearched: () => partFiles.describeLeft(),
         scrubAlerts: alerts?.scrub,
         search: erasureSearch?.(parts, pass),
         exportedFiles: async (...call) => (await this.#archives?.filesWith(...call)) ?? [],

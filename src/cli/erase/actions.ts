@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError, type Erasure, type ErasurePreview, type LogboomClient } from '../../client/index.js';
 import { LogboomError } from '../../lib/base/errors.js';
-import { auditTopics, stateStreamOf } from '../../lib/base/shards.js';
+import { auditTopics, sampleTopic, stateStreamOf } from '../../lib/base/shards.js';
 import { ask, asksBeforeDeleting, canAsk } from '../common/ask.js';
 import { toJsonLine, type CommandContext, type CommonOptions } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
@@ -11,6 +11,7 @@ import { suggestName } from '../common/stream-names.js';
 import { isGlob, topicNames } from '../search/logql.js';
 import { expandGlobs } from '../search/run-search.js';
 import {
+  compactedText,
   erasureListText,
   exportsText,
   leftOutText,
@@ -48,6 +49,8 @@ const noMatchHint =
 const viewsHint =
   'An erasure does not change dashboards and saved searches. Look for the text in all their versions with `logboom dashboard history -o json`. Only deleting one removes its earlier versions.';
 
+const samplesHint = `An erasure does not change the results of recording rules, whose labels may have the text. Look for it in Prometheus, and in the topic ${sampleTopic}.`;
+
 const erasureWarning =
   'An erasure deletes the older snapshots of the partitions with matches or alerts. ' +
   'Afterwards `logboom topic recover` cannot undo earlier deletions there, of any topic.';
@@ -80,9 +83,15 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   const topics = flags.topic === undefined ? undefined : await topicsOf(client, context, flags.topic);
   const times = { startNanos: nanosOf(flags.since), endNanos: nanosOf(flags.until) };
   const options = { topics, ...times, signal, deadlineMs: flags.searchDeadlineMs };
-  await Promise.all([nameExports(client, context), nameLeftTopics(client, context, topics)]);
+  const [keptWhole] = await Promise.all([
+    nameLeftTopics(client, context, topics),
+    nameExports(client, context),
+    nameSamples(client, context),
+  ]);
   const checked = <Found extends Matches>(found: Found): Found => {
     checkTopics(context, found, topics !== undefined);
+    const compacted = found.topics.filter(({ topic, records }) => records !== 0 && keptWhole.has(topic));
+    if (compacted.length > 0) context.note(compactedText(compacted.map(({ topic }) => topic)));
     return found;
   };
   if (flags.dryRun) {
@@ -116,16 +125,27 @@ async function nameExports(client: LogboomClient, context: CommandContext): Prom
   if (exports.length > 0) context.note(exportsText(exports));
 }
 
-/** A topic is hidden while it is recovered, but has records on the disks. A snapshot may have the text in a form that no query finds. */
+async function nameSamples(client: LogboomClient, context: CommandContext): Promise<void> {
+  const { signal } = context;
+  const listed = await client.alerts.rules({ withoutAlerts: true, signal, deadlineMs: 5000 }).catch(() => undefined);
+  if (listed?.groups.some(({ rules }) => rules.some(({ rule }) => rule?.record))) context.note(samplesHint);
+}
+
+/**
+ * A topic is hidden while it is recovered, but has records on the disks. A snapshot may have the text in a form that no query finds.
+ * Returns the topics that keep all records, as compacted ones do.
+ */
 async function nameLeftTopics(
   client: LogboomClient,
   context: CommandContext,
   named: readonly string[] = [],
-): Promise<void> {
+): Promise<Set<string>> {
   const snapshots: string[] = [];
+  const keptWhole = new Set<string>();
   try {
     for await (const { name, shards } of client.topics.list({ signal: context.signal, deadlineMs: 5000 })) {
       if (stateStreamOf(name) !== undefined && shards[0]?.nextSeq && !named.includes(name)) snapshots.push(name);
+      if (shards[0]?.keepAll) keptWhole.add(name);
       if (shards[0]?.recovering)
         context.note(
           `${escapeControls(name)} is being recovered, and is not searched. Repeat the erasure when that is finished.`,
@@ -135,6 +155,7 @@ async function nameLeftTopics(
     if (!isLogboomError(error)) throw error;
   }
   if (snapshots.length > 0) context.note(statesText(snapshots));
+  return keptWhole;
 }
 
 /** The bytes of the text are not gone while another record has it. */
@@ -160,7 +181,7 @@ export const list: Action = async (client, context) => {
   return context.output.write(erasureListText(erasures, context.columns));
 };
 
-type Matches = Pick<ErasurePreview, 'records' | 'missingTopics'>;
+type Matches = Pick<ErasurePreview, 'records' | 'topics' | 'missingTopics'>;
 
 /** A mistyped topic must not pass for one without a match. If other topics have matches, it is only a warning. */
 function checkTopics(context: CommandContext, { records, missingTopics = [] }: Matches, hasTopicFlag: boolean): void {

@@ -43,9 +43,9 @@ export function exportsText(exports: readonly Pick<ExportInfo, 'name' | 'topic'>
   );
 }
 
-function snapshotNames(snapshots: readonly string[]): string {
-  const names = snapshots.slice(0, namedMax);
-  if (snapshots.length > names.length) names.push('and more in `logboom topic list`');
+function someTopics(topics: readonly string[]): string {
+  const names = topics.slice(0, namedMax);
+  if (topics.length > names.length) names.push('and more in `logboom topic list`');
   return escapeControls(names.join(', '));
 }
 
@@ -53,13 +53,20 @@ function snapshotNames(snapshots: readonly string[]): string {
 export function statesText(snapshots: readonly string[]): string {
   return (
     'An erasure cannot search compressed snapshots of a replicated state. Below feature level 6, it destroys those that it matches. ' +
-    `Snapshots are in: ${snapshotNames(snapshots)}. See "Erasing a person" in docs/read/state.md.`
+    `Snapshots are in: ${someTopics(snapshots)}. See "Erasing a person" in docs/read/state.md.`
+  );
+}
+
+export function compactedText(topics: readonly string[]): string {
+  return (
+    `There are matches in ${someTopics(topics)}, which may be compacted. If a match is the newest record of its key, the one before it counts again. ` +
+    'Erase all records of that key, or write its value or a tombstone again.'
   );
 }
 
 export function leftOutText(snapshots: readonly string[]): string {
   return (
-    `A pattern in --topic leaves out the snapshots of a replicated state, so these are not searched, and may have the text: ${snapshotNames(snapshots)}. ` +
+    `A pattern in --topic leaves out the snapshots of a replicated state, so these are not searched, and may have the text: ${someTopics(snapshots)}. ` +
     'Follow "Erasing a person" in docs/read/state.md. Their exact names in --topic erase them too, but that destroys the whole state.'
   );
 }

@@ -19,6 +19,7 @@ import { checkListing, checkObjectName, isObjectName } from './names.js';
 import { splitIntoChunks } from './parts.js';
 import {
   ObjectStoreError,
+  type DeleteOptions,
   type GetOptions,
   type ListOptions,
   type ObjectEntry,
@@ -154,17 +155,26 @@ export class FileObjectStore implements ObjectStore {
     });
   }
 
-  delete(names: readonly string[], options: ObjectOptions = {}): Promise<void> {
+  delete(names: readonly string[], options: DeleteOptions = {}): Promise<void> {
     return this.#run(options, async () => {
       for (const name of names) checkObjectName(name);
       await this.#checkPresent();
-      for (const name of names) {
+      const paths = names.map((name) => this.#pathOf(name));
+      const links = options.isPurge ? await this.#linksAmong(paths) : new Set<string>();
+      for (const path of paths) {
         options.signal?.throwIfAborted();
-        await this.#delete(this.#pathOf(name));
+        if (!links.has(path)) await this.#delete(path);
       }
       // A power loss must not bring back a purged object, not even under its staging name.
-      for (const folder of new Set([...names.map((name) => parentOf(this.#pathOf(name))), this.#staging]))
-        await syncIfThere(this.#disk, folder);
+      for (const folder of new Set([...paths.map(parentOf), this.#staging])) await syncIfThere(this.#disk, folder);
+      if (links.size === 0) return;
+      // Another repository may use the target, so only the operator can delete it.
+      const more = links.size > 1 ? `, and so are ${links.size - 1} more` : '';
+      const advice = 'Check that nothing else needs its target, and delete the target and the link';
+      throw new ObjectStoreError(
+        'DENIED',
+        `${this.description}: ${[...links][0]} is a symbolic link${more}. ${advice}.`,
+      );
     });
   }
 
@@ -391,6 +401,15 @@ export class FileObjectStore implements ObjectStore {
       if (isDiskError(error, 'ENOENT')) return undefined;
       throw error;
     }
+  }
+
+  async #linksAmong(paths: readonly string[]): Promise<Set<string>> {
+    const links = new Set<string>();
+    for (const folder of new Set(paths.map(parentOf))) {
+      const entries = (await this.#disk.exists(folder)) ? await this.#disk.entries(folder) : [];
+      for (const { name, kind } of entries) if (kind === 'other') links.add(`${folder}/${name}`);
+    }
+    return new Set(paths.filter((path) => links.has(path)));
   }
 
   async #delete(path: string): Promise<void> {

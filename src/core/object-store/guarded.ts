@@ -5,6 +5,7 @@
 import { abortable } from '../../lib/async/abort.js';
 import {
   isObjectStoreError,
+  type DeleteOptions,
   type GetOptions,
   type ListOptions,
   type ObjectEntry,
@@ -74,7 +75,7 @@ export class GuardedObjectStore implements ObjectStore {
     return this.#store.list(prefix, options);
   }
 
-  async delete(names: readonly string[], options: ObjectOptions = {}): Promise<void> {
+  async delete(names: readonly string[], options: DeleteOptions = {}): Promise<void> {
     await this.#passProbe(options).catch((error: unknown) => {
       if (!isObjectStoreError(error, 'FULL')) throw error;
     });

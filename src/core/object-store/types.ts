@@ -46,7 +46,7 @@ export interface ObjectStore {
    */
   describe?(names: readonly string[], options?: ObjectOptions): Promise<ObjectEntry[]>;
   /** A missing object is not an error. */
-  delete(names: readonly string[], options?: ObjectOptions): Promise<void>;
+  delete(names: readonly string[], options?: DeleteOptions): Promise<void>;
   /**
    * Returns the uploads to a folder (a prefix that ends with `/`) that are in progress or were interrupted, and whose
    * bytes no listing shows. A store that keeps no such bytes omits this method.
@@ -94,6 +94,11 @@ export interface PutOptions extends ObjectOptions {
    * because the request may arrive late.
    */
   readonly isRepair?: boolean;
+}
+
+export interface DeleteOptions extends ObjectOptions {
+  /** The bytes must go too. A store that can delete only an object's name leaves it, and fails with DENIED after the others. */
+  readonly isPurge?: boolean;
 }
 
 export interface GetOptions extends ObjectOptions {

@@ -108,6 +108,15 @@ function sparedSentences(spared: readonly string[]): string[] {
   ];
 }
 
+/** An erasure is finished only when every node has caught up. */
+function behindSentences(erasure: StoredErasure): string[] {
+  if (!isOpen(erasure) || !erasure.behind?.length) return [];
+  return [
+    `Node ${erasure.behind.join(', ')} did not confirm that the records are hidden. Until it catches up, it may show them ` +
+      'to stale and bounded reads, and to later pages of a search. `logboom status` says what is wrong with it.',
+  ];
+}
+
 function requireErasable(caller: Caller, topic: string): void {
   if (isSystemStream(topic)) throw invalidField('topics', 'Records of a system stream cannot be erased.');
   if (auditTopics.includes(topicOfStream(topic)))
@@ -144,7 +153,8 @@ function shownCounts(
 }
 
 function messageOf(coordinator: ErasureCoordinator, caller: Caller, erasure: StoredErasure): Init<messages.Erasure> {
-  const { id, token, askedUnixMs, finishedUnixMs, startUnixNanos, endUnixNanos, exports, remains } = erasure;
+  const { id, token, askedUnixMs, finishedUnixMs, startUnixNanos, endUnixNanos, exports } = erasure;
+  const remains = [...(erasure.remains ?? []), ...behindSentences(erasure)];
   const fields = { id, token, askedUnixMs, finishedUnixMs, startUnixNanos, endUnixNanos, exports, remains };
   return { ...fields, ...shownCounts(caller, erasure), ...stateOf(coordinator, erasure) };
 }

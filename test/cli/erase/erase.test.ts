@@ -114,6 +114,18 @@ test('it says that saved searches are not erased, if there are any', async () =>
   expect(await notes()).toContain('does not change dashboards and saved searches');
 });
 
+test('it warns of earlier values in a compacted topic, and of the results of recording rules', async () => {
+  const notes = async (text: string): Promise<string> => (await run(['erase', `{} |= "${text}"`, '--dry-run'])).errors;
+  await run(['topic', 'create', 'table', '--keep-all', 'on']);
+  await run(['append', 'table'], { stdin: 'newest\n' });
+  expect(await notes('newest')).toMatch(/matches in table, .* the one before it counts again/);
+  expect(await notes('absent')).not.toMatch(/counts again|recording rules/);
+  const file = path.join(temporaryDirectory(), 'rules.yaml');
+  writeFileSync(file, `groups: [{ name: g, rules: [{ record: lines, expr: 'sum(rate({topic="table"}[1m]))' }] }]`);
+  expect(await run(['alert', 'apply', file])).toMatchObject({ code: 0 });
+  expect(await notes('absent')).toContain('does not change the results of recording rules');
+});
+
 test('the list calls no erasure done without naming what the bucket keeps', () => {
   const erasure = Erasure.fromPartial({ id: 'e1', state: 'done', remains: ['The bucket keeps 1 old version.'] });
   expect(erasureListText([erasure], undefined)).toMatch(

@@ -12,6 +12,7 @@ import { startLocalNode, type LocalNode } from '../../integration/support/local-
 import { smallSettings } from '../../integration/support/small-settings.js';
 import { mountSmallFileSystem } from '../../integration/support/small-file-system.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
+import { eventually } from '../../support/patience.js';
 import { isSoak } from '../../support/rounds.js';
 
 const start = (data: string, repository: string): Promise<LocalNode> =>
@@ -110,6 +111,19 @@ test('a purge deletes nothing through a link in a linked folder, and no foreign 
   await stop();
   expect(readdirSync(chunks)).toEqual(expect.arrayContaining(['again', 'twice', 'notes.txt']));
   await expectRestored(repository);
+});
+
+test('a purge waits for an object that is a link, because its target would keep the bytes', async () => {
+  const { cluster, client } = await stored();
+  const target = path.join(temporaryDirectory(), 'target');
+  const link = path.join(cluster, `1/chunks/${'a'.repeat(64)}-${'a'.repeat(16)}`);
+  writeFileSync(target, 'hunter2');
+  symlinkSync(target, link);
+  const { id } = await client.erasures.purge(['gone']);
+  const listed = async () => (await client.erasures.list({ id }))[0];
+  await eventually(async () => expect((await listed())?.waitsFor).toContain(`${link} is a symbolic link`));
+  rmSync(link);
+  await eventually(async () => expect((await listed())?.state).toBe('done'));
 });
 
 test('an object behind a link whose target is away is unavailable, and not missing', async () => {

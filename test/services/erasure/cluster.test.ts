@@ -46,6 +46,9 @@ async function eraseWithoutThirdNode() {
 
 test('a node that is away holds an erasure open by name, and a new coordinator finishes it', async () => {
   const { nodes, repository, restart, context, call, erasure } = await eraseWithoutThirdNode();
+  expect(erasure?.remains).toEqual([
+    expect.stringMatching(/^Node (\d, )*3 did not confirm that the records are hidden/),
+  ]);
   for (const { node } of nodes.slice(0, 2)) {
     for (const name of ['web', 'web#1', 'web#2']) {
       const { stream } = await node.api.call('GetStream', { name, bound: { stale: true } }, context);
@@ -71,7 +74,7 @@ test('a node that is away holds an erasure open by name, and a new coordinator f
   });
   await nodes[coordinator]!.stop();
   await Promise.all([restart(coordinator), restart(2)]);
-  await untilDone(call, erasure?.id);
+  expect((await untilDone(call, erasure?.id)).remains).toEqual([]);
   for (const directory of [repository, ...nodes.map((node) => node.directory)])
     expect(await filesWith(directory, 'hunter2')).toEqual([]);
 });

@@ -1,5 +1,5 @@
 /** Erasure on one node, over the API, HTTP and Loki's route. */
-import { access } from 'node:fs/promises';
+import { access, mkdir, utimes, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { eventually } from '../../support/patience.js';
@@ -186,4 +186,20 @@ test('HTTP and the route of Loki erase, and the exported files with the records 
     { status: 'processed', start_time: 3, end_time: 4, query: '' },
   ]);
   expect(await (await fetch(loki, { headers: { 'x-scope-orgid': 'other' } })).json()).toEqual([]);
+});
+
+test('a finished erasure names the unfinished lines that a crash has left', async () => {
+  const { node, directory } = await startTestNode();
+  const call = callsOf(() => node.api);
+  await call('CreateTopic', { name: 'web' });
+  const remains = async (): Promise<readonly string[]> => {
+    const { erasure } = await call('Erase', { topics: ['web'], purgeOnly: true });
+    return (await untilDone(call, erasure?.id)).remains;
+  };
+  const file = `${directory}/fluent-parts/1.msgpack`;
+  await mkdir(`${directory}/fluent-parts`);
+  await writeFile(file, 'hunter2');
+  expect(await remains(), 'a line that is just arriving').toEqual([]);
+  await utimes(file, 1, 1);
+  expect(await remains()).toEqual([expect.stringMatching(/^Node 1 .*fluent-parts has unfinished lines/)]);
 });

@@ -70,10 +70,11 @@ export async function sweep(
   const options = rule.signal === undefined ? {} : { signal: rule.signal };
   const isManifest = (name: string): boolean => name.startsWith(archive.prefixes.manifests);
   // The manifests go first, so that an interruption leaves no snapshot that looks whole and is not.
-  for (const objects of [garbage.filter(isManifest), garbage.filter((name) => !isManifest(name))]) {
+  for (const isPurge of [false, true]) {
+    const objects = garbage.filter((name) => isManifest(name) !== isPurge);
     for (let at = 0; at < objects.length; at += deletionObjects) {
       const names = objects.slice(at, at + deletionObjects);
-      await onObject(store, names[0] ?? '', () => store.delete(names, options));
+      await onObject(store, names[0] ?? '', () => store.delete(names, { ...options, isPurge }));
     }
   }
   for (const upload of inventory.uploads) await onObject(store, upload.name, () => upload.discard(options));

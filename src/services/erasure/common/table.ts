@@ -30,6 +30,8 @@ export interface StoredErasure {
   readonly isInterrupted?: boolean;
   /** The cluster in which all of its records were hidden. A restore forms another one, whose snapshots may be older than the marks. */
   readonly hiddenIn?: string;
+  /** The nodes that had not applied the marks by then. */
+  readonly behind?: readonly number[];
   readonly finishedUnixMs?: number;
   readonly exports?: readonly ErasureExport[];
   readonly remains?: readonly string[];

@@ -202,12 +202,13 @@ export class ErasureCoordinator {
     // Followers must catch up, because they serve tails, stale reads and later pages. The wait has a timeout, so that a
     // slow follower cannot block the caller forever.
     const nodes = [this.#parts.node, ...this.#parts.cluster.nodes.known];
-    await Promise.all(
+    const lags = await Promise.all(
       nodes.map((node) => tryStep(this.#parts, signal, (limited) => steps.catchUp(node.id, [...lsns], limited))),
     );
+    const behind = nodes.filter((_, index) => lsns.size > 0 && lags[index] !== undefined).map((node) => node.id);
     await table.change(signal, (state) => {
       const newest = erasureOf(state.entries, id);
-      const edits = new Map(newest && [[id, { ...newest, isInterrupted, hiddenIn: clusterId() }]]);
+      const edits = new Map(newest && [[id, { ...newest, isInterrupted, behind, hiddenIn: clusterId() }]]);
       return { edits, result: undefined };
     });
   }
@@ -240,7 +241,7 @@ export class ErasureCoordinator {
       return { edits, result: undefined };
     });
     if (remains.length === 0) environment.logger.info('the bytes of an erasure are removed', { erasure: id });
-    else environment.logger.warn('an erasure has ended, but the bucket may keep its bytes', { erasure: id, remains });
+    else environment.logger.warn('an erasure has ended, but its bytes may remain', { erasure: id, remains });
   }
 }
 
@@ -248,7 +249,7 @@ function listed(sentences: readonly string[]): string[] {
   const all = sentences.filter((sentence) => sentence !== '').map((sentence) => sentence.slice(0, 1000));
   const more = all.length - limits.listedRemainsMax;
   if (more <= 0) return all;
-  return [...all.slice(0, -more), `The bucket may also keep the records of ${plural(more, 'further partition')}.`];
+  return [...all.slice(0, -more), `The records may also be in ${plural(more, 'further place')}.`];
 }
 
 function requireCapacity(entries: Entries, chunks: number): void {

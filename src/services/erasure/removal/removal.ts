@@ -45,6 +45,7 @@ export class Removal {
   awaitsOnlyAbsent = false;
   /** Each partition maps to a sentence that names what its bucket still keeps, or to '' if it keeps nothing. */
   readonly #remains = new Map<PartitionId, string>();
+  readonly #remainsOnNodes = new Map<NodeId, string>();
   readonly #partitions: Set<PartitionId>;
   readonly #parts: ErasureStepParts;
   readonly #steps: ErasureSteps;
@@ -99,7 +100,7 @@ export class Removal {
     if (partitions.length === 0) return [];
     const { partition, remains = '' } = this.#alerts ?? {};
     const all = new Set(partition === undefined ? partitions : [...partitions, partition]);
-    return [...[...all].map((id) => this.#remains.get(id) ?? ''), remains];
+    return [...[...all].map((id) => this.#remains.get(id) ?? ''), remains, ...this.#remainsOnNodes.values()];
   }
 
   /** A partition that is done has reported both LSNs. Without them a later step would succeed and remove nothing. */
@@ -172,7 +173,8 @@ export class Removal {
       const node = `Node ${id} (${name})`;
       let sentence = '';
       const failure = await tryStep(this.#parts, lane, async (limited) => {
-        const { isDone, waitsFor } = await this.#steps.purge(id, lsns, limited);
+        const { isDone, waitsFor, remains } = await this.#steps.purge(id, lsns, limited);
+        this.#remainsOnNodes.set(id, remains ? `${node}: ${remains}` : '');
         if (!isDone) sentence = `${node}: ${waitsFor}`;
       });
       if (failure === undefined) return { id, isAbsent: false, sentence };

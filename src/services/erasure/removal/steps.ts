@@ -29,6 +29,8 @@ export interface ErasureStepParts {
   readonly sealing: Pick<Sealing, 'statusOf'>;
   /** Purges this node's files. */
   readonly purge: (lsns: ReadonlyMap<PartitionId, Lsn>) => PurgeProgress;
+  /** Returns a sentence about this node's files that no search covers, or ''. */
+  readonly unsearched: () => Promise<string>;
   /** Takes the text of hidden records out of the alerts, and returns the partition whose files may still have it. */
   readonly scrubAlerts?: ((erasures: string, signal: AbortSignal) => Promise<PartitionId | undefined>) | undefined;
 }
@@ -41,6 +43,8 @@ export interface PartitionLsns {
   readonly purgeLsn?: number | undefined;
 }
 
+type StepProgress = PurgeProgress & { readonly remains?: string | undefined };
+
 export type Lsns = readonly (readonly [PartitionId, number])[];
 
 export interface ErasureSteps {
@@ -50,13 +54,9 @@ export interface ErasureSteps {
   catchUp(node: NodeId, lsns: Lsns, signal: AbortSignal): Promise<unknown>;
   /** Reports whether the partition's segments are rewritten, and once they are, purges the repository. */
   advance(partition: PartitionId, known: PartitionLsns, signal: AbortSignal): Promise<PartitionLsns & PurgeProgress>;
-  purge(node: NodeId, lsns: Lsns, signal: AbortSignal): Promise<PurgeProgress>;
+  purge(node: NodeId, lsns: Lsns, signal: AbortSignal): Promise<StepProgress>;
   /** The leader of release 0.3.0 does not know this step, and answers without `remains`. */
-  purgeVersions(
-    partition: PartitionId,
-    known: PartitionLsns,
-    signal: AbortSignal,
-  ): Promise<PurgeProgress & { readonly remains?: string | undefined }>;
+  purgeVersions(partition: PartitionId, known: PartitionLsns, signal: AbortSignal): Promise<StepProgress>;
   forget(partition: PartitionId, lsn: number, signal: AbortSignal): Promise<unknown>;
 }
 
@@ -66,7 +66,7 @@ const commandsAtOnce = 64;
 
 const partition = z.int().transform(asPartitionId);
 const lsnsSchema = z.object({ markLsn: z.int().optional(), purgeLsn: z.int().optional() });
-const progressSchema = z.object({ isDone: z.boolean(), waitsFor: z.string() });
+const progressSchema = z.object({ isDone: z.boolean(), waitsFor: z.string(), remains: z.string().optional() });
 const lsnListSchema = z.array(z.tuple([partition, z.int().transform(asLsn)]));
 
 const encode = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
@@ -93,7 +93,7 @@ export function serveSteps(parts: ErasureStepParts): ErasureSteps {
   const advance = serveLeaderCall(cluster, {
     name: 'erasure-advance',
     request: lsnsSchema.extend({ partition, isOfVersions: z.boolean().optional() }),
-    answer: lsnsSchema.extend({ ...progressSchema.shape, remains: z.string().optional() }),
+    answer: lsnsSchema.extend(progressSchema.shape),
     handle: (request, signal) =>
       onLeader(parts, request.partition, signal, (replica) =>
         request.isOfVersions === true && request.purgeLsn !== undefined
@@ -141,7 +141,10 @@ function serveNodeSteps(parts: ErasureStepParts): Pick<ErasureSteps, 'catchUp' |
     return async (id: NodeId, lsns: Lsns, signal: AbortSignal): Promise<unknown> =>
       id === node.id ? run(lsns, signal) : decode(await orAborted(peers.call(id, name, encode(lsns)), signal));
   };
-  const purge = serve(purgeCall, (lsns) => parts.purge(lsns));
+  const purge = serve(purgeCall, async (lsns) => {
+    const progress = parts.purge(lsns);
+    return progress.isDone ? { ...progress, remains: await parts.unsearched() } : progress;
+  });
   return {
     purge: async (...call) => progressSchema.parse(await purge(...call)),
     catchUp: serve(catchUpCall, async (lsns, signal) => {

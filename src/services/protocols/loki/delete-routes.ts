@@ -9,7 +9,8 @@ import { badParameter, parametersOf, UrlParameters } from '../http/server/query.
 import { LokiRequest, tenantTopics } from './search/request.js';
 
 const path = '/loki/api/v1/delete';
-const remainsWarning = '299 logboom "The snapshots of a replicated state stay, and may have the text. GET names them."';
+const remainsWarning =
+  '299 logboom "The snapshots of a replicated state, or a node that lags, may have the text. GET names them."';
 
 export function deleteRoutes({ api, environment }: ListenerParts): HttpRoute[] {
   const ask = async (exchange: Exchange): Promise<void> => {

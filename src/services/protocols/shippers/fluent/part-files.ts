@@ -27,6 +27,17 @@ export class PartFiles {
     return left;
   }
 
+  /** Returns a sentence for an erasure if the files of an earlier process are still there, and otherwise ''. */
+  async describeLeft(): Promise<string> {
+    const { disk } = this.#environment;
+    for (const name of (await disk.exists(this.#directory)) ? await disk.list(this.#directory) : []) {
+      const status = await disk.status(path.join(this.#directory, name)).catch(() => undefined);
+      if (status === undefined || status.modifiedUnixMs >= performance.timeOrigin) continue;
+      return `${this.#directory} has unfinished lines, which were not searched. Start the node with Fluent Forward enabled, so that it stores them, and erase again.`;
+    }
+    return '';
+  }
+
   /** Returns the file, or undefined if the disk has refused it. */
   async save(messages: Uint8Array): Promise<string | undefined> {
     const { disk, random } = this.#environment;

@@ -41,8 +41,9 @@ export interface Erasure {
   /** When it is finished: the exports that have positions of its records. Their files are not changed. */
   readonly exports: readonly ErasureExport[];
   /**
-   * Sentences that name what may still have the records: the snapshots of replicated states that it has left, and when it is finished,
-   * the old versions and soft-deleted objects of the repository's bucket, and the histories from which the cluster has forked.
+   * Sentences that name what may still have the records: the snapshots of replicated states that it has left; while it is open, the
+   * nodes that did not confirm the hiding; and when it is finished, the old versions and soft-deleted objects of the repository's
+   * bucket, the histories from which the cluster has forked, and the unfinished lines that a crash has left on a node.
    * Empty if there are none.
    */
   readonly remains: readonly string[];
