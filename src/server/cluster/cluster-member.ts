@@ -123,7 +123,16 @@ export class ClusterMember {
       formationState,
       onHeartbeat: (from, epoch) => this.leadership.onHeartbeat(from, epoch),
     });
-    const enrollment = new Enrollment({ environment, configuration, directory, self, links, installation, signal });
+    const enrollment = new Enrollment({
+      environment,
+      configuration,
+      directory,
+      self,
+      links,
+      installation,
+      onJoined: (record) => this.settings.joined(record),
+      signal,
+    });
     const waitReason = (partitionId: PartitionId): string => this.#groupReconciler.waitReason(partitionId);
     const clocks = new ClockComparison({ environment, links, onChange: () => this.leadership.fitness.review() });
     const leadership = new NodeLeadership({
@@ -154,7 +163,7 @@ export class ClusterMember {
     this.leaders = new Leaders(leadership.routingView(view), clock);
     this.partitions = partitionsOf(view, replicas);
     this.kafkaAddresses = new ListenerAddresses('kafka', links, clock);
-    this.settings = new SettingsComparison({ clock, configuration, nodeId, view, links, enrollment });
+    this.settings = new SettingsComparison({ clock, configuration, nodeId, view, links });
     this.#tables = new TableFollower({
       environment,
       enrollment,

@@ -78,7 +78,6 @@ test('nothing is deleted before a majority is heard; an earlier release abstains
     configuration: configured('--new-topics-retention-age-ms=1h', '--new-topics-delete-empty-after-ms=1h'),
     nodeId: 1,
     view,
-    enrollment: {},
     links: { hellos, call, handle: () => {} },
   } as never);
   const ageAfter = async (id: number, answer: object): Promise<number> => {

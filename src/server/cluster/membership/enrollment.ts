@@ -22,6 +22,7 @@ export interface EnrollmentParts {
   readonly self: NodeDescription;
   readonly links: ClusterLinks;
   readonly installation: Installation;
+  readonly onJoined: (record: FormationRecord) => void;
   readonly signal: AbortSignal;
 }
 
@@ -127,6 +128,7 @@ export class Enrollment {
 
   #joined(record: FormationRecord): void {
     this.#record = record;
+    this.#parts.onJoined(record);
     this.#parts.links.joined(record);
     this.#formation.joined(record);
   }

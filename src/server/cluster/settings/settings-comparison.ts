@@ -9,7 +9,7 @@ import type { NodeId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Configuration } from '../../config/index.js';
 import type { ClusterView } from '../common/cluster-view.js';
-import type { Enrollment } from '../membership/enrollment.js';
+import type { FormationRecord } from '../common/formation-record.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
 import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
 import { agreedConfiguration, reportOf, type SettingsReport } from './compared-settings.js';
@@ -20,7 +20,6 @@ export interface SettingsComparisonParts {
   readonly nodeId: NodeId;
   readonly view: Pick<ClusterView, 'state' | 'presentNodes'>;
   readonly links: Pick<ClusterLinks, 'hellos' | 'call' | 'handle'>;
-  readonly enrollment: Pick<Enrollment, 'record'>;
 }
 
 /** Whatever deletes by a setting, or gives one to a new topic, reads it here. */
@@ -33,6 +32,7 @@ const reportSchema = z.record(z.string(), z.union([z.number(), z.boolean(), z.st
 
 export class SettingsComparison {
   readonly #parts: SettingsComparisonParts;
+  #own: SettingsReport;
   readonly #reports = new Map<NodeId, SettingsReport>();
   /** The exchange over each connection, by its hello. One that has failed is dropped, so that it is repeated. */
   readonly #exchanges = new WeakMap<object, Promise<void>>();
@@ -43,6 +43,8 @@ export class SettingsComparison {
 
   constructor(parts: SettingsComparisonParts) {
     this.#parts = parts;
+    this.#own = reportOf(parts.configuration);
+    this.#note(parts.nodeId, this.#own);
     this.#checks = new PeriodicTask(parts.clock, checkEveryMs, () => void this.compare());
     this.#send = serveJsonCall<SettingsReport, SettingsReport>(parts.links, {
       name: 'settings',
@@ -58,8 +60,8 @@ export class SettingsComparison {
   /** The reports of the members that this node has heard since its start, and its own. */
   get reports(): ReadonlyMap<NodeId, SettingsReport> {
     const { nodeId, view } = this.#parts;
-    const members = new Set(view.presentNodes?.map(({ id }) => id));
-    return new Map([[nodeId, this.#own], ...[...this.#reports].filter(([id]) => members.has(id))]);
+    const members = new Set([nodeId, ...(view.presentNodes ?? []).map(({ id }) => id)]);
+    return new Map([...this.#reports].filter(([id]) => members.has(id)));
   }
 
   /** The configuration with the values that delete least. Until a majority has reported, they only shape new topics. */
@@ -76,16 +78,7 @@ export class SettingsComparison {
   get overdue(): NodeId[] {
     const { clock, view } = this.#parts;
     if (this.#hasMajority || clock.monotonicMs() - (this.#pausedSinceMs ?? Infinity) < usualPauseMs) return [];
-    const { reports } = this;
-    return (view.presentNodes ?? []).map(({ id }) => id).filter((id) => !reports.has(id));
-  }
-
-  /** What `auto` means is known once the node is a member, which is before it has peers or takes requests. */
-  get #own(): SettingsReport {
-    const { configuration, enrollment } = this.#parts;
-    const report = reportOf(configuration);
-    if (configuration.newTopics.retentionForAll !== 'auto') return report;
-    return { ...report, 'newTopics.retentionForAll': enrollment.record?.retentionForAll ?? false };
+    return (view.presentNodes ?? []).map(({ id }) => id).filter((id) => !this.#reports.has(id));
   }
 
   get #hasMajority(): boolean {
@@ -94,6 +87,13 @@ export class SettingsComparison {
 
   run(): void {
     this.#checks.run();
+  }
+
+  /** The record says what `auto` means. The node has it before it has peers or takes requests. */
+  joined({ retentionForAll }: FormationRecord): void {
+    if (this.#parts.configuration.newTopics.retentionForAll !== 'auto') return;
+    this.#own = { ...this.#own, 'newTopics.retentionForAll': retentionForAll ?? false };
+    this.#note(this.#parts.nodeId, this.#own);
   }
 
   stop(): Promise<void> {
