@@ -173,6 +173,16 @@ export class NodeStorage {
     });
     this.#directory = directory;
     this.#stops.push(() => directory.release());
+    if (directory.isCopy) {
+      environment.logger.warn(
+        'the data directory is a copy, and lacks data if its files were copied while the node ran',
+        {
+          advice:
+            'Run `logboom partition verify --all`. Never start the original beside it in one cluster. If this is a clone, run ' +
+            '`logboom snapshot fork`, so that it deletes nothing that the original has in the repository',
+        },
+      );
+    }
     return directory;
   }
 

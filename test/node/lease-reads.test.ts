@@ -6,12 +6,15 @@ import { loadConfiguration } from '../../src/node/index.js';
 import { partitionManagerOptions } from '../../src/server/cluster/common/partition-options.js';
 import { TestGroup, type TestNode } from '../core/partition/support/nodes.js';
 
-function groupOf(flags: readonly string[]): TestGroup {
+function groupOf(flags: readonly string[], mayUseLeases = true): TestGroup {
   const { configuration } = loadConfiguration({ flags });
   const { replica } = partitionManagerOptions(configuration, asNodeId(1), {} as never, () => {}, {} as never);
   const { reads, electionTicks, heartbeatTicks } = { ...defaultReplicaOptions, ...replica };
   return new TestGroup(7, 3, {
-    manager: { replica: { ...defaultReplicaOptions, reads, electionTicks, heartbeatTicks } },
+    manager: {
+      mayUseLeases: () => mayUseLeases,
+      replica: { ...defaultReplicaOptions, reads, electionTicks, heartbeatTicks },
+    },
   });
 }
 
@@ -25,8 +28,11 @@ function isAnswered(group: TestGroup, { replica }: TestNode): Promise<boolean> {
 }
 
 /** What a read at the leader sends, and whether it is answered while nothing gets through. */
-async function readCutOff(flags: readonly string[]): Promise<{ readonly sent: number; readonly isAnswered: boolean }> {
-  const group = groupOf(flags);
+async function readCutOff(
+  flags: readonly string[],
+  mayUseLeases = true,
+): Promise<{ readonly sent: number; readonly isAnswered: boolean }> {
+  const group = groupOf(flags, mayUseLeases);
   return group.run(async () => {
     await group.startAll();
     const leader = await group.leader();
@@ -68,5 +74,23 @@ test('a leader that stood still for longer than its lease does not answer by it'
     old.clock.resume();
     expect(old.replica.isLeader).toBe(true);
     expect(await isAnswered(group, old)).toBe(false);
+  });
+});
+
+test('leaders ask a quorum while the nodes differ in the settings of leases', async () => {
+  expect(await readCutOff(['--cluster-lease-drift-bound=2'], false)).toEqual({ sent: 2, isAnswered: false });
+});
+
+test('a lease ends with a suspend that only the system clock shows, and a new one follows', async () => {
+  const group = groupOf(['--cluster-lease-drift-bound=2']);
+  await group.run(async () => {
+    await group.startAll();
+    const leader = await group.leader();
+    await group.propose(leader, 'a');
+    await group.world.sleep(500);
+    leader.clock.jumpWall(60_000);
+    expect(await isAnswered(group, leader)).toBe(false);
+    await group.world.sleep(500);
+    expect(await isAnswered(group, leader)).toBe(true);
   });
 });

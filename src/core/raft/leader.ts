@@ -268,7 +268,7 @@ export class Leader {
     }
     const alone = tracker.isSingleVoter && isVoter(tracker.conf, id);
     const lease = leases && !this.#timeoutNowSent && reads.leaseHolds(this.#state.leaseTick);
-    if (alone || lease) {
+    if (alone || (lease && this.#state.options.mayUseLeases?.() !== false)) {
       this.#completeRead(origin, context, log.commit);
       return true;
     }

@@ -484,6 +484,8 @@ export interface RaftOptions {
    * default counts the `tick` calls, so a pause extends the lease.
    */
   readonly leaseClock?: () => number;
+  /** Returns false while another replica may not honor a lease, because its options differ. A quorum then confirms reads. */
+  readonly mayUseLeases?: () => boolean;
   /** If true (the default), `propose` on a follower is refused with the leader's id instead of being forwarded. */
   readonly disableProposalForwarding?: boolean;
   /** If true (the default), a leader steps down when it applies a configuration in which it is not a voter. */

@@ -349,7 +349,8 @@ async function takeLock(path: string): Promise<DiskLock> {
   } catch (error) {
     throw lockError(path, error);
   }
-  return { release: () => database.close() };
+  const status = await fsPromises.stat(`${path}/LOCK`).catch(() => undefined);
+  return { createdUnixMs: Math.floor(status?.birthtimeMs ?? 0), release: () => database.close() };
 }
 
 /** Recognizes a held lock by LevelDB's error code. Every message names the file, and so contains the word "lock". */

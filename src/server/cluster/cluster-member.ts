@@ -284,6 +284,8 @@ export class ClusterMember {
       transport: this.#links,
       nodeHeartbeats: this.#links.nodeHeartbeats,
       nodesKnown: () => this.#scaleOut.nodesKnown,
+      isCopy: this.#parts.directory.isCopy,
+      mayUseLeases: () => this.settings.agreeOnLeases,
       hasSeenFork: () => this.rollback.hasSeenFork,
       recordedRepository: (partitionId, replicaId) => this.view.repositoryOf(partitionId, replicaId),
     };
@@ -301,6 +303,7 @@ export class ClusterMember {
       nodeId: enrollment.self.id,
       manager,
       enrollment,
+      leaderOf: (partitionId) => (this.rollback.hasAskedAll ? leadership.gossip.leaderOf(partitionId) : undefined),
       onAdded: (replica) => this.#added(replica),
       onRemoving: (partitionId) => this.#removing(partitionId),
       onFatal,

@@ -27,13 +27,22 @@ export function writeRecorded(name: string, recorded: object): void {
   writeFileSync(outputFile(`${name}.json`), `${JSON.stringify(recorded, null, 1)}\n`);
 }
 
-/** Leaves out what names the machine: LevelDB's text logs, and the host in holder.json, which is for messages only. */
+/** Leaves out what names the machine: LevelDB's text logs, and the host and the lock in holder.json. */
 export function archive(directory: string, name: string, isWanted: (file: string) => boolean = () => true): void {
   const entries = entriesOf(directory)
     .filter(([file]) => isWanted(file) && !/\/LOG(\.old)?$/.test(file))
     .map(([file, content]): Entry => {
       if (path.basename(file) !== 'holder.json') return [file, content];
-      return [file, Buffer.from(JSON.stringify({ ...(JSON.parse(String(content)) as object), hostname: 'pinned' }))];
+      return [
+        file,
+        Buffer.from(
+          JSON.stringify({
+            ...(JSON.parse(String(content)) as object),
+            hostname: 'pinned',
+            lockCreatedUnixMs: undefined,
+          }),
+        ),
+      ];
     });
   const telling = entries.filter(([, content]) =>
     [tmpdir(), release.root].some((place) =>

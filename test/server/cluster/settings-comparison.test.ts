@@ -104,6 +104,44 @@ test('nothing is deleted before a majority is heard; an earlier release abstains
   expect(settings.agreed.newTopics.retentionAgeMs).toBe(hourMs);
 });
 
+test('leases need the same timing on every node, as reported over its present connection', async () => {
+  const hellos = new Map<number, object>();
+  const view = { state: {}, presentNodes: [{ id: 1 }, { id: 2 }] };
+  let askPeer: (request: Uint8Array) => Promise<Uint8Array>;
+  const nodeOf = (nodeId: number, flags: string[], links: object): SettingsComparison =>
+    new SettingsComparison({
+      clock: { monotonicMs: () => 0 },
+      configuration: configured(...flags),
+      nodeId,
+      view,
+      links,
+    } as never);
+  const leases = '--cluster-lease-drift-bound=2';
+  const own = nodeOf(1, [leases], {
+    hellos,
+    handle: () => {},
+    call: (_id: number, _name: string, request: Uint8Array) => askPeer(request),
+  });
+  const agreesWith = async (...flags: string[]): Promise<boolean> => {
+    const handle = (
+      _name: string,
+      method: { handle: (request: Uint8Array, context: object) => Promise<Uint8Array> },
+    ): void => {
+      askPeer = (request) => method.handle(request, { hello: { nodeId: 1 } });
+    };
+    nodeOf(2, flags, { handle });
+    hellos.set(2, {});
+    expect(own.agreeOnLeases).toBe(false);
+    await own.compare();
+    return own.agreeOnLeases;
+  };
+  expect(await agreesWith(leases)).toBe(true);
+  expect(await agreesWith()).toBe(false);
+  expect(await agreesWith(leases, '--cluster-election-timeout-ms=3s')).toBe(false);
+  expect(await agreesWith(leases, '--cluster-heartbeat-ms=77')).toBe(false);
+  expect(await agreesWith(leases)).toBe(true);
+});
+
 test('a rolling change that deletes more applies with its last node, even if that is down', () =>
   simulate(
     async ({ call, world, cluster }) => {

@@ -2,11 +2,12 @@
 import { cp, readdir, rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import type { ManifestEntry, PartitionArchive } from '../../../src/core/snapshot/index.js';
+import { noLogger, type Logger } from '../../../src/lib/base/ports/logger.js';
 import { nodeClock } from '../../../src/lib/platform/node-clock.js';
 import type { StartOptions } from '../../../src/node/index.js';
 import { excludedHistory } from '../../../src/server/restore/histories.js';
 import { runHere, type CommandResult } from '../../cli/command-runner.js';
-import { rounds } from '../../support/rounds.js';
+import { isSoak, rounds } from '../../support/rounds.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode, type TestNode } from '../../support/test-node.js';
 
@@ -22,6 +23,12 @@ const findingsOf = async ({ node }: TestNode): Promise<string[]> =>
     .map(({ code }) => code)
     .filter((code) => /^(HIST|SEGM)/.test(code));
 const objectsIn = async (folder: string): Promise<string[]> => (await readdir(folder, { recursive: true })).sort();
+
+function watchForCopies(): { readonly logger: Logger; readonly copiesSeen: () => number } {
+  const warnings: string[] = [];
+  const logger: Logger = { ...noLogger, warn: (message) => void warnings.push(message), child: () => logger };
+  return { logger, copiesSeen: () => warnings.filter((message) => message.includes('directory is a copy')).length };
+}
 
 /** A stopped node whose two segments have left its disk, and a copy of its directory. */
 async function backedUp() {
@@ -116,6 +123,31 @@ test('a copy that starts beside its idle original is noticed, and its fork goes 
   await expect.poll(() => findingsOf(copy)).toContain('SEGMENT_LOST');
 });
 
+test.runIf(isSoak)('an erasure on a clone waits for its fork, and spares the history of the stopped original', async () => {
+  const { start, prefix } = await backedUp();
+  const objects = await objectsIn(`${prefix}/1/segments`);
+  const { logger, copiesSeen } = watchForCopies();
+  let skippedMs = 0;
+  const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
+  const first = await start('copy', { logger });
+  expect(copiesSeen()).toBe(1);
+  await snapshot(first);
+  await first.stop();
+
+  const clone = await start('copy', { logger, environment: { clock } });
+  expect(copiesSeen()).toBe(1);
+  skippedMs = 45_000;
+  expect(await command(clone, 'erase', '{topic="s"} |= "old 3"', '--yes')).toMatchObject({ code: 0 });
+  const erasure = async () => (await clone.node.api.call('ListErasures', {}, {})).erasures[0]!;
+  await expect.poll(async () => (await erasure()).waitsFor).toContain('is the clone, run `logboom snapshot fork`');
+  expect(await command(clone, 'snapshot', 'fork')).toMatchObject({ code: 0 });
+  await expect.poll(erasure).toMatchObject({ state: 'done' });
+  await clone.stop();
+  expect(await objectsIn(`${prefix}/1/segments`)).toEqual(expect.arrayContaining(objects));
+  expect(await read(await start('data', { logger }))).toEqual(old);
+  expect(copiesSeen()).toBe(1);
+});
+
 test.each(rounds(['the command'], ['the command', 'the leader alone']))(
   'erasures on a clone cost its stopped original only the erased records, after a fork by %s',
   async (by) => {
@@ -123,9 +155,14 @@ test.each(rounds(['the command'], ['the command', 'the leader alone']))(
     const objects = await objectsIn(`${prefix}/1/segments`);
     let skippedMs = 0;
     const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
-    const clone = await start('copy', { environment: { clock } });
+    const { logger, copiesSeen } = watchForCopies();
+    const clone = await start('copy', { logger, environment: { clock } });
     // A running original would have objected by then.
     skippedMs = 45_000;
+    await snapshot(clone);
+    expect([copiesSeen(), (await objectsIn(`${prefix}/1/objections`)).length]).toEqual([1, 1]);
+    // The operator takes the original for gone.
+    await rm(`${prefix}/1/objections`, { recursive: true });
     for (const line of linesOf('new', 3)) await clone.append('s', [line]);
     for (const text of ['old 3', 'old 5']) {
       const erased = await command(clone, 'erase', `{topic="s"} |= "${text}"`, '--yes', '--wait');

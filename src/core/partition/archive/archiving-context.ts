@@ -30,6 +30,8 @@ export interface ArchivingDependencies {
   readonly repository: RepositoryAccess | undefined;
   /** The id of the repository to which a replica's node has recorded verified access; empty if there is none. */
   readonly recordedRepository: (replicaId: ReplicaId) => string;
+  /** Whether this process has started on a copy of a data directory, whose original may still exist. */
+  readonly isCopy: boolean;
   /** All replicas of the node share the throttle. */
   readonly throttle: SnapshotThrottle;
 }

@@ -15,7 +15,7 @@ import { EntryKind, type RaftEntry, type RaftMessage, type RaftStatus } from '..
 import type { PartitionLog } from '../../wal/index.js';
 import { decodePartitionCommand, isPartitionCommand } from '../common/partition-command.js';
 import type { ReplicaHost } from '../common/replica-host.js';
-import { lostByLeader } from '../common/state-errors.js';
+import { lostByLeader, perhapsLostByLeader } from '../common/state-errors.js';
 import {
   decodeSampleRequest,
   decodeSampleResponse,
@@ -49,6 +49,12 @@ interface Peer {
   comparedTerm: number;
   /** The messages that wait for a comparison; undefined if none is in progress. */
   held: RaftMessage[] | undefined;
+}
+
+/** A comparison is `unproven` if the peer has trimmed the entries, and the terms that it remembers show no difference. */
+interface Outcome {
+  readonly result: 'same' | 'differs' | 'unproven' | 'refused' | 'silent';
+  readonly isLeader: boolean;
 }
 
 /** This outlasts the backoff of a peer connection, which may be up in one direction only. */
@@ -109,6 +115,32 @@ export class LogComparison {
     return encodeSampleResponse({ ...(await this.#sample(asLsn(Math.min(lsn, lastLsn)))), isLeader });
   }
 
+  /**
+   * A replica that has left its group gets no more messages, so it asks the leader itself before it is deleted. It stops if it
+   * may have the only copy of an entry, and its state is then kept. The result is false if the leader must be asked again.
+   *
+   * @param leader undefined while none is known
+   */
+  async compareBeforeRemoval(leader: ReplicaId | undefined): Promise<boolean> {
+    const { replica, log, signal } = this.#parts;
+    const lsn = this.#guardedLsn;
+    if (signal.aborted || lsn === 0) return true;
+    if (leader === undefined) return false;
+    const isLoss = ({ result }: Outcome): boolean =>
+      result === 'differs' || (result === 'unproven' && this.#mayPredateFork);
+    try {
+      let outcome = await this.#ask(leader, lsn, false);
+      if (isLoss(outcome)) outcome = await this.#ask(leader, lsn, true);
+      if (outcome.result === 'refused') this.#warnUncompared(leader, lsn, outcome);
+      else if (!outcome.isLeader) return false;
+      else if (isLoss(outcome))
+        replica.fail((outcome.result === 'differs' ? lostByLeader : perhapsLostByLeader)(log.partitionId, lsn));
+    } catch (error) {
+      if (!signal.aborted) replica.fail(error);
+    }
+    return true;
+  }
+
   #peerOf(id: ReplicaId): Peer {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
@@ -128,8 +160,13 @@ export class LogComparison {
    * if no voter forgets, so after a fork they count as committed.
    */
   get #guardedLsn(): Lsn {
+    return this.#mayPredateFork ? this.#parts.log.lastLsn : this.#committedLsn;
+  }
+
+  /** Whether another node has gone on with an old disk, and this replica has taken no entry since its start. */
+  get #mayPredateFork(): boolean {
     const { host, log } = this.#parts;
-    return log.lastLsn === this.#lastLsnAtStart && host.hasSeenFork() ? log.lastLsn : this.#committedLsn;
+    return log.lastLsn === this.#lastLsnAtStart && host.hasSeenFork();
   }
 
   /** Whether the Raft core would take it on trust that the sender has this replica's committed entries. */
@@ -142,13 +179,19 @@ export class LogComparison {
     const { environment, replica, log, signal } = this.#parts;
     const lsn = this.#guardedLsn;
     let outcome = await this.#ask(id, lsn, false);
-    if (outcome?.differs === true) {
+    if (outcome.result === 'differs') {
       if (peer.verdict !== 'differs') this.#onDifference(id, peer, lsn);
       outcome = await this.#ask(id, lsn, true);
-      if (outcome?.differs === true && outcome.isLeader) return replica.fail(lostByLeader(log.partitionId, lsn));
+      if (outcome.result === 'differs' && outcome.isLeader) return replica.fail(lostByLeader(log.partitionId, lsn));
     }
-    // A peer that does not answer is accepted unless it has differed, because it may run an older release.
-    if (outcome?.differs === false || peer.verdict === 'unknown') peer.verdict = 'accepted';
+    const { result } = outcome;
+    // Silence proves nothing, so the held messages are dropped, and the peer's next one begins another comparison.
+    if (result === 'silent') doubt(peer);
+    else if (result === 'same' || result === 'unproven' || (result === 'refused' && peer.verdict !== 'differs')) {
+      peer.verdict = 'accepted';
+      if (result === 'refused' || (result === 'unproven' && this.#mayPredateFork))
+        this.#warnUncompared(id, lsn, outcome);
+    }
     if (peer.verdict === 'differs') await sleep(environment.clock, compareAgainMs, signal);
     signal.throwIfAborted();
     const { held = [] } = peer;
@@ -164,12 +207,19 @@ export class LogComparison {
     for (const other of this.#peers.values()) doubt(other);
   }
 
-  /** Returns undefined if the peer does not answer. */
-  async #ask(
-    to: ReplicaId,
-    lsn: Lsn,
-    hasDiffered: boolean,
-  ): Promise<{ readonly differs: boolean; readonly isLeader: boolean } | undefined> {
+  #warnUncompared(id: ReplicaId, lsn: Lsn, { result }: Outcome): void {
+    if (lsn === 0) return;
+    this.#parts.environment.logger.warn(
+      'committed entries cannot be compared with another replica, so they may be lost if a node was put back from a backup',
+      {
+        replica: id,
+        lsn,
+        cause: result === 'refused' ? 'it runs 0.4.0 or earlier, or a log is damaged' : 'it has trimmed them',
+      },
+    );
+  }
+
+  async #ask(to: ReplicaId, lsn: Lsn, hasDiffered: boolean): Promise<Outcome> {
     const { host, log, replica, signal } = this.#parts;
     const { clock } = this.#parts.environment;
     const request = encodeSampleRequest({ from: replica.replicaId, lsn, hasDiffered });
@@ -179,16 +229,18 @@ export class LogComparison {
       try {
         const options = { signal, timeoutMs: patienceMs, answerBytesMax };
         const { isLeader, ...theirs } = decodeSampleResponse(await host.ask(log.partitionId, to, request, options));
-        const differs = (isLeader && theirs.lsn < lsn) || samplesDiffer(theirs, await this.#sample(theirs.lsn));
-        return { differs, isLeader };
+        const own = await this.#sample(theirs.lsn);
+        if ((isLeader && theirs.lsn < lsn) || samplesDiffer(theirs, own)) return { result: 'differs', isLeader };
+        return { result: theirs.checksum === 0 && own.checksum !== 0 ? 'unproven' : 'same', isLeader };
       } catch (error) {
         if (!isLogboomError(error)) throw error;
-        // A node that is starting sends messages before it answers calls.
-        if (!error.retryable && error.reason !== 'PARTITION_NOT_FOUND') return undefined;
+        // An older release takes the request for a corrupt one. Waiting for it, or for a damaged log, would stop the group.
+        if (error.reason === 'DATA_CORRUPT' || error.reason === 'UNIMPLEMENTED')
+          return { result: 'refused', isLeader: false };
       }
       await sleep(clock, retryMs, signal);
     } while (clock.monotonicMs() < untilMs);
-    return undefined;
+    return { result: 'silent', isLeader: false };
   }
 
   async #sample(lsn: Lsn): Promise<LogSample> {

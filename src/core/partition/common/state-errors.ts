@@ -32,6 +32,15 @@ export function lostByLeader(partition: PartitionId, lsn: Lsn): LogboomError {
   );
 }
 
+export function perhapsLostByLeader(partition: PartitionId, lsn: Lsn): LogboomError {
+  return new LogboomError(
+    'STATE_DIVERGED',
+    `this replica of partition ${partition} has entries, up to LSN ${lsn}, that the majority may lack: another node ` +
+      'was put back from a backup, and the leader has trimmed its log, so they cannot be compared. Its data is kept',
+    { facts: { partition, lsn } },
+  );
+}
+
 export const salvageAdvice =
   '`logboom partition salvage` lists the records that only it has, and saves or dismisses them';
 

@@ -42,7 +42,7 @@ export interface CoreOptions {
   readonly quietAfterTicks: number;
   readonly raftLimits: Partial<RaftLimits>;
   /** The options for confirming reads. Unset ones have the core's defaults. */
-  readonly reads: Pick<RaftOptions, 'readMode' | 'clockDriftBound' | 'leaseClock'>;
+  readonly reads: Pick<RaftOptions, 'readMode' | 'clockDriftBound' | 'leaseClock' | 'mayUseLeases'>;
 }
 
 /** Creates a Raft core from the replica's options and its initial state. */

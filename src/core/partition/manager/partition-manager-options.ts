@@ -31,6 +31,10 @@ export interface PartitionManagerOptions<Result, Machine extends StateMachine<Re
   readonly nodesKnown: () => number;
   /** See `ReplicaHost`. */
   readonly hasSeenFork?: () => boolean;
+  /** See `ArchivingDependencies`. */
+  readonly isCopy?: boolean;
+  /** See `RaftOptions`. */
+  readonly mayUseLeases?: () => boolean;
   readonly storeProvider: OrderedStoreProvider;
   readonly createMachine: (partitionId: PartitionId) => Machine;
   /** A codec is required if a state machine has sealed segments. */

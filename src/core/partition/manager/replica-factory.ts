@@ -1,4 +1,5 @@
 /** Opens the replicas of a node with its options, and with the limits on snapshots that all of them share. */
+import { toSystemMs, type Clock } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
@@ -36,12 +37,12 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
     this.#environment = environment;
     this.#options = options;
     this.#storage = storage;
-    // Leases use the monotonic clock, because they must expire even while a process pause delays or drops ticks.
-    const leaseClock = (): number => environment.clock.monotonicMs() / tickMs;
+    const leaseClock = makeLeaseClock(environment.clock, tickMs);
+    const { mayUseLeases = (): boolean => true } = options;
     this.replicaOptions = {
       ...defaultReplicaOptions,
       ...options.replica,
-      reads: { leaseClock, ...options.replica?.reads },
+      reads: { leaseClock, mayUseLeases, ...options.replica?.reads },
     };
     this.#offerSlots = new Semaphore(options.offersMax ?? 1);
     this.#importPermits = new ImportPermits(options.importsMax ?? 1);
@@ -71,6 +72,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
       directory,
       repository: options.repository,
       recordedRepository: (replicaId) => options.recordedRepository?.(id, replicaId) ?? '',
+      isCopy: options.isCopy ?? false,
       softwareVersion: options.softwareVersion ?? 'unknown',
       clusterId: options.clusterId,
       snapshotSizes: { ...defaultSnapshotSizes, ...options.snapshotSizes },
@@ -111,4 +113,22 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
       ...(options.observe === undefined ? {} : { observe: options.observe }),
     });
   }
+}
+
+/**
+ * Returns a clock in ticks. A lease must expire even while a process pause drops ticks, and while a suspend stops the
+ * monotonic clock. So a forward jump of the system clock counts too, which at worst ends a lease early.
+ */
+function makeLeaseClock(clock: Clock, tickMs: number): () => number {
+  const readOffsetMs = (): number => toSystemMs(clock, clock.wallMs()) - clock.monotonicMs();
+  let offsetMs: number | undefined;
+  let skippedMs = 0;
+  return () => {
+    const beforeMs = offsetMs;
+    offsetMs = readOffsetMs();
+    const jumpMs = offsetMs - (beforeMs ?? offsetMs);
+    // The two clocks have different resolutions, and that noise must not add up.
+    if (jumpMs > tickMs) skippedMs += jumpMs;
+    return (clock.monotonicMs() + skippedMs) / tickMs;
+  };
 }

@@ -655,6 +655,11 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#upkeep.history.verify(archive, signal);
   }
 
+  /** See {@link LogComparison.compareBeforeRemoval}. */
+  compareBeforeRemoval(leader: ReplicaId | undefined): Promise<boolean> {
+    return this.#logComparison.compareBeforeRemoval(leader);
+  }
+
   findCorruption(): Promise<string | undefined> {
     return this.processor.lastStore.findCorruption();
   }

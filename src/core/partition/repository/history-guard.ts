@@ -40,8 +40,10 @@ export class HistoryGuard {
   readonly #job: SingleFlight;
   readonly #claiming = new Semaphore(1);
   readonly #startedMs: number;
-  /** Whether the replica had a log before this process started. */
-  readonly #isRestarted: boolean;
+  /** Where the log ended when this process started; 0 for a new replica. */
+  readonly #startLsn: number;
+  /** On a copied data directory, the number of the last claim that it shares with its original. */
+  #sharedClaim: number | undefined;
   /** The archive in which this replica has found its claim, since it last became leader. */
   #held: PartitionArchive | undefined;
   /** The manifest that was archived when this process first checked as leader. */
@@ -55,13 +57,14 @@ export class HistoryGuard {
   constructor(parts: ArchivingContext) {
     this.#parts = parts;
     this.#job = new SingleFlight(parts.jobs);
-    this.#isRestarted = parts.log.lastLsn > 0;
+    this.#startLsn = parts.log.lastLsn;
     this.#startedMs = parts.environment.clock.monotonicMs();
   }
 
   /** Call about once a second. */
   tick(): void {
     const { partitionId, environment, replica, repository } = this.#parts;
+    if (this.#isCopy && replica.lsns.applied >= this.#startLsn) this.#sharedClaim ??= this.#own.number;
     if (!replica.isLeader || this.#job.isRunning || repository?.pin?.isKnown !== true) return;
     if (repository.problem !== '') return;
     const nowMs = environment.clock.monotonicMs();
@@ -102,6 +105,7 @@ export class HistoryGuard {
     const release = await this.#claiming.acquire(1, signal);
     try {
       this.#inherited ??= this.#parts.committed.state.manifest;
+      if (this.#isCopy) await this.#objectForOriginal(archive, signal);
       let { number } = await this.#settle(archive, signal);
       if (this.#parts.repository?.pin?.mayClaim === true) {
         // An earlier proposal with an unknown outcome may take the number first.
@@ -128,17 +132,20 @@ export class HistoryGuard {
    */
   async awaitNoObjection(archive: PartitionArchive, report: (waitsFor: string) => void): Promise<void> {
     if (!this.#isGuarded) return;
-    const { environment, replica, signal } = this.#parts;
+    const { partitionId, environment, replica, repository, signal } = this.#parts;
     const earliestMs = (await this.#hasInheritedOnlyCopies(archive)) ? this.#startedMs + objectionWithinMs : 0;
     for (;;) {
-      if (!replica.isLeader) throw leadershipLost();
+      // After a fork, the objects here are the other copy's, so the purge begins again as it does under a new leader.
+      const hasForked = repository?.archive(partitionId).clusterId !== archive.clusterId;
+      if (!replica.isLeader || hasForked) throw leadershipLost();
       const earlyMs = earliestMs - environment.clock.monotonicMs();
       const [objection] = earlyMs > 0 ? [] : await this.#objections(archive);
       if (earlyMs <= 0 && objection === undefined) return this.verify(archive, signal);
       report(
         objection === undefined
           ? 'has just started, and gives another running copy of this cluster a minute to object'
-          : 'keeps its older snapshots for snapshots.collectGraceMs, because another copy of this cluster needs them. Wait, or if that ' +
+          : 'keeps its older snapshots for snapshots.collectGraceMs, because another copy of this cluster may need them. If this ' +
+              'one is the clone, run `logboom snapshot fork` now. Otherwise wait, or if the other ' +
               `copy is gone for good, delete ${objection} in the repository`,
       );
       await sleep(environment.clock, earlyMs > 0 ? earlyMs : purgePollMs, signal);
@@ -151,6 +158,10 @@ export class HistoryGuard {
     const pin = this.#parts.repository?.pin;
     if (pin?.isKnown !== false) return pin !== undefined;
     throw new LogboomError('REPOSITORY_UNAVAILABLE', 'this node has no metadata yet', { retryAfterMs: 1000 });
+  }
+
+  get #isCopy(): boolean {
+    return this.#parts.isCopy && this.#startLsn > 0;
   }
 
   get #own(): Claim {
@@ -237,6 +248,14 @@ export class HistoryGuard {
     this.#objection = { archive, object, lsn: this.#parts.committed.state.archivedLsn };
   }
 
+  /** A stopped original cannot object, so its copy does before it takes the prefix over. A fork's prefix has no claim yet. */
+  async #objectForOriginal(archive: PartitionArchive, signal: AbortSignal): Promise<void> {
+    const own = this.#own;
+    this.#sharedClaim ??= own.number;
+    if (own.number > this.#sharedClaim || (await this.#check(archive, signal)) === undefined) return;
+    await archive.claims.object(own, { signal });
+  }
+
   /** Returns the objections that this replica has known for less than the grace period, and deletes the others. */
   async #objections(archive: PartitionArchive): Promise<string[]> {
     const { environment, options, signal } = this.#parts;
@@ -252,7 +271,7 @@ export class HistoryGuard {
   /** Whether this replica has just started, with segments that an original may have nowhere but in the repository. */
   async #hasInheritedOnlyCopies(archive: PartitionArchive): Promise<boolean> {
     const { environment, signal } = this.#parts;
-    const isJustStarted = this.#isRestarted && environment.clock.monotonicMs() < this.#startedMs + objectionWithinMs;
+    const isJustStarted = this.#startLsn > 0 && environment.clock.monotonicMs() < this.#startedMs + objectionWithinMs;
     if (!isJustStarted || !this.#inherited) return false;
     const manifest = await archive.read(this.#inherited, { signal }).catch(unlessUnusable);
     return manifest !== undefined && hasRemoteSegments(manifest);

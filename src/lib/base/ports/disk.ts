@@ -82,6 +82,8 @@ export interface DiskStatus {
 }
 
 export interface DiskLock {
+  /** When the lock's file was created, which no copy of it preserves. It is 0 or absent if the file system does not tell. */
+  readonly createdUnixMs?: number;
   release(): Promise<void>;
 }
 

@@ -9,7 +9,7 @@
  * DIR/restored.json   the source of a node restored from a snapshot repository (restore/restore-node.ts)
  * DIR/marks.json      how far this disk and those of the peers have come (rollback/marks-file.ts)
  * DIR/lock            held by the process that uses the directory
- * DIR/holder.json     which process that is, for messages only; may be stale
+ * DIR/holder.json     which process that is, and when its lock was created, which tells a copy; may be stale
  * DIR/wal/            write-ahead log
  * DIR/partitions/     state stores and sealed segments
  * DIR/search-index/   derived from those; may be deleted at any time (query/index)
@@ -50,6 +50,8 @@ export interface DataDirectory {
   readonly identity: NodeIdentity;
   /** Whether this start made the directory. */
   readonly isNew: boolean;
+  /** Whether the files were copied since the last start. A copy of the whole file system does not show. */
+  readonly isCopy: boolean;
   release(): Promise<void>;
 }
 
@@ -96,7 +98,7 @@ export async function lockForRestore(
       );
     }
     if (!names.includes(restoredFile)) checkEmpty(names, path, namesBeforePlan);
-    await writeHolder(environment, { path, holder });
+    await writeHolder(environment, { path, holder }, lock);
     return lock;
   } catch (error) {
     await lock.release();
@@ -120,8 +122,11 @@ export async function openDataDirectory(environment: Parts, options: DataDirecto
     if (!stored) checkEmpty(await disk.list(path), path);
     const identity = stored ? await ownIdentity(environment, stored, options) : await newIdentity(environment, options);
     await makeSubdirectories(disk, path);
-    await writeHolder(environment, options);
-    return { path, identity, isNew: stored === undefined, release: () => lock.release() };
+    const isNew = stored === undefined;
+    const before = (await readHolder(disk, path))?.lockCreatedUnixMs;
+    const isCopy = !isNew && Boolean(before && lock.createdUnixMs) && before !== lock.createdUnixMs;
+    await writeHolder(environment, options, lock);
+    return { path, identity, isNew, isCopy, release: () => lock.release() };
   } catch (error) {
     await lock.release();
     throw error;
@@ -165,13 +170,16 @@ async function takeLock(disk: Disk, path: string): Promise<DiskLock> {
   }
 }
 
-async function readHolder(disk: Disk, path: string): Promise<{ pid: number; hostname: string } | undefined> {
+async function readHolder(
+  disk: Disk,
+  path: string,
+): Promise<{ pid: number; hostname: string; lockCreatedUnixMs: unknown } | undefined> {
   try {
     const holder = parseObject(await disk.readFile(`${path}/holder.json`));
-    const { pid, hostname } = holder;
-    return typeof pid === 'number' && typeof hostname === 'string' ? { pid, hostname } : undefined;
+    const { pid, hostname, lockCreatedUnixMs } = holder;
+    return typeof pid === 'number' && typeof hostname === 'string' ? { pid, hostname, lockCreatedUnixMs } : undefined;
   } catch {
-    // The file serves only the error message. The lock decides whether the directory is in use.
+    // A node can do without the file. The lock decides whether the directory is in use.
     return undefined;
   }
 }
@@ -179,12 +187,13 @@ async function readHolder(disk: Disk, path: string): Promise<{ pid: number; host
 async function writeHolder(
   { disk, clock }: Parts,
   { path, holder }: Pick<DataDirectoryOptions, 'path' | 'holder'>,
+  { createdUnixMs: lockCreatedUnixMs }: DiskLock,
 ): Promise<void> {
   try {
     await replaceFile(
       disk,
       `${path}/holder.json`,
-      encodeJson({ ...holder, startedUnixMs: Math.floor(clock.wallMs()) }),
+      encodeJson({ ...holder, startedUnixMs: Math.floor(clock.wallMs()), lockCreatedUnixMs }),
     );
   } catch (error) {
     // A full disk must not keep a node from starting to serve reads.

@@ -44,7 +44,15 @@ export type ManagerOptions = PartitionManagerOptions<
 /** The options that depend on cluster membership. */
 export type MemberOptions = Pick<
   ManagerOptions,
-  'replicas' | 'transport' | 'nodeHeartbeats' | 'nodesKnown' | 'hasSeenFork' | 'clusterId' | 'recordedRepository'
+  | 'replicas'
+  | 'transport'
+  | 'nodeHeartbeats'
+  | 'nodesKnown'
+  | 'hasSeenFork'
+  | 'isCopy'
+  | 'mayUseLeases'
+  | 'clusterId'
+  | 'recordedRepository'
 >;
 
 function keptSnapshotsOf({ snapshots }: Configuration): KeptSnapshots {

@@ -12,12 +12,15 @@ import type { ReplicaPlacement } from '../../../core/partition/index.js';
 import type { Enrollment } from '../membership/enrollment.js';
 
 const tryAgainMs = 5000;
+const compareAgainMs = 250;
 
 export interface ReplicaReconcilerParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly nodeId: NodeId;
   readonly manager: NodeManager;
   readonly enrollment: Pick<Enrollment, 'record' | 'changeSeat'>;
+  /** Returns the other node that leads a partition; undefined while none is known. */
+  readonly leaderOf: (partitionId: PartitionId) => NodeId | undefined;
   readonly onAdded: (replica: NodeReplica) => void;
   /** This is called before a replica is removed. */
   readonly onRemoving: (partitionId: PartitionId) => Promise<void> | void;
@@ -30,6 +33,9 @@ export class ReplicaReconciler {
   readonly #stopping = new AbortController();
   /** The newest table that is waiting to be processed. Older waiting tables are skipped. */
   #next: ClusterState | undefined;
+  #newest: ClusterState | undefined;
+  /** The replicas that the table has dropped. Each is removed only when it was compared with its group's leader. */
+  readonly #dropped = new WeakMap<NodeReplica, 'comparing' | 'compared'>();
   #working: Promise<void> = Promise.resolve();
   #settled: Promise<void> = Promise.resolve();
   #onSettled: () => void = () => {};
@@ -40,14 +46,14 @@ export class ReplicaReconciler {
   }
 
   follow(state: ClusterState): void {
-    this.#next = state;
+    this.#next = this.#newest = state;
     if (this.#isWorking) return;
     this.#isWorking = true;
     this.#settled = new Promise((resolve) => (this.#onSettled = resolve));
     this.#working = this.#work();
   }
 
-  /** Resolves when this node's replicas match the tables so far, or when a step has failed and must be retried. */
+  /** Resolves when this node's replicas match the tables so far, except for steps that must be retried or await a comparison. */
   get settled(): Promise<void> {
     return this.#settled;
   }
@@ -96,10 +102,36 @@ export class ReplicaReconciler {
 
   async #carryOut(state: ClusterState): Promise<void> {
     const { nodeId, manager } = this.#parts;
-    const held = manager.replicas.map(({ partitionId, replicaId }) => ({ partitionId, replicaId }));
-    const { remove, make } = replicaWork(state, nodeId, held, (replica) => manager.wasRemoved(replica));
-    for (const { partitionId, replicaId } of remove) await this.#remove(partitionId, replicaId, state);
-    for (const placement of make) await this.#make(placement, state);
+    const { remove, make } = replicaWork(state, nodeId, manager.replicas, (replica) => manager.wasRemoved(replica));
+    const waiting = new Set<PartitionId>();
+    for (const { partitionId, replicaId } of remove) {
+      const replica = manager.replicaOf(partitionId);
+      if (!this.#dropped.has(replica)) this.#compare(replica).catch(this.#parts.onFatal);
+      if (this.#dropped.get(replica) === 'compared') await this.#remove(partitionId, replicaId, state);
+      else waiting.add(partitionId);
+    }
+    for (const placement of make) if (!waiting.has(placement.partitionId)) await this.#make(placement, state);
+  }
+
+  /**
+   * The group may have gone on without this replica's entries (safety rule "Committed entries are kept"). It may also have no
+   * leader for long, so neither the node's start nor the other partitions wait for this.
+   */
+  async #compare(replica: NodeReplica): Promise<void> {
+    const { environment, nodeId, leaderOf } = this.#parts;
+    const { partitionId } = replica;
+    const { signal } = this.#stopping;
+    this.#dropped.set(replica, 'comparing');
+    while (!signal.aborted) {
+      const others =
+        this.#newest?.partitions.get(partitionId)?.replicas.filter((other) => other.nodeId !== nodeId) ?? [];
+      const leader = others.find((other) => other.nodeId === leaderOf(partitionId));
+      if (others.length === 0 || (await replica.compareBeforeRemoval(leader?.replicaId))) break;
+      await sleep(environment.clock, compareAgainMs, signal);
+    }
+    if (signal.aborted || this.#newest === undefined) return;
+    this.#dropped.set(replica, 'compared');
+    this.follow(this.#newest);
   }
 
   async #remove(partitionId: PartitionId, replicaId: ReplicaId, state: ClusterState): Promise<void> {

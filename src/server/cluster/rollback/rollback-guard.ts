@@ -67,6 +67,11 @@ export class RollbackGuard implements MessageGate {
     return this.#exchange.hasSeenFork;
   }
 
+  /** Until then, the node may not know yet that a peer has gone on with an old disk. */
+  get hasAskedAll(): boolean {
+    return this.#hasAskedAll;
+  }
+
   /** Call it before the node listens for peers, who rely on its answers. */
   load(): Promise<void> {
     return this.#file.load();

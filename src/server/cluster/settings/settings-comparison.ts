@@ -28,6 +28,8 @@ export type AgreedSettings = Pick<SettingsComparison, 'agreed' | 'compare'>;
 const checkEveryMs = 1000;
 /** Every start pauses deletion for a moment, which is not worth a finding. */
 const usualPauseMs = 30_000;
+/** A lease holds only if every voter waits as long as its leader assumes. */
+const leasesKey = 'leases';
 const reportSchema = z.record(z.string(), z.union([z.number(), z.boolean(), z.string()]));
 
 export class SettingsComparison {
@@ -36,6 +38,8 @@ export class SettingsComparison {
   readonly #reports = new Map<NodeId, SettingsReport>();
   /** The exchange over each connection, by its hello. One that has failed is dropped, so that it is repeated. */
   readonly #exchanges = new WeakMap<object, Promise<void>>();
+  /** The hellos of the connections over which a peer has reported. */
+  readonly #heard = new WeakSet<object>();
   readonly #send: JsonCall<SettingsReport, SettingsReport>;
   readonly #checks: PeriodicTask;
   #pausedSinceMs: number | undefined;
@@ -43,7 +47,11 @@ export class SettingsComparison {
 
   constructor(parts: SettingsComparisonParts) {
     this.#parts = parts;
-    this.#own = reportOf(parts.configuration);
+    const { leaseDriftBound = 0, electionTimeoutMs, heartbeatMs } = parts.configuration.cluster;
+    this.#own = {
+      ...reportOf(parts.configuration),
+      [leasesKey]: `${leaseDriftBound} ${electionTimeoutMs} ${heartbeatMs}`,
+    };
     this.#note(parts.nodeId, this.#own);
     this.#checks = new PeriodicTask(parts.clock, checkEveryMs, () => void this.compare());
     this.#send = serveJsonCall<SettingsReport, SettingsReport>(parts.links, {
@@ -81,6 +89,15 @@ export class SettingsComparison {
     return (view.presentNodes ?? []).map(({ id }) => id).filter((id) => !this.#reports.has(id));
   }
 
+  /** Whether no node can have answered a heartbeat under other settings for leases. A new connection may follow a restart. */
+  get agreeOnLeases(): boolean {
+    const { hellos } = this.#parts.links;
+    return (
+      [...hellos.values()].every((hello) => this.#heard.has(hello)) &&
+      [...this.reports.values()].every((report) => report[leasesKey] === this.#own[leasesKey])
+    );
+  }
+
   get #hasMajority(): boolean {
     return 2 * this.reports.size > (this.#parts.view.presentNodes?.length ?? Infinity);
   }
@@ -113,7 +130,10 @@ export class SettingsComparison {
 
   #exchange(nodeId: NodeId, hello: object): Promise<void> {
     return this.#send(nodeId, this.#own).then(
-      (report) => this.#note(nodeId, report),
+      (report) => {
+        this.#note(nodeId, report);
+        this.#heard.add(hello);
+      },
       (error: unknown) => {
         // A node of an earlier release abstains, so that an upgrade does not suspend the defaults.
         if (isLogboomError(error, 'UNIMPLEMENTED')) this.#note(nodeId, {});

@@ -2,9 +2,10 @@
 import { expect, test } from 'vitest';
 import { RandomStream } from '../../../../cluster-sim/engine/random.js';
 import { SimulatedStoreProvider } from '../../../../cluster-sim/simulated-ordered-store.js';
+import { asReplicaId } from '../../../../src/lib/base/ids.js';
 import { appendMany, archived, expectEqualReplicas, three, trimmedTo } from '../support/archived-groups.js';
 import { textsOf } from '../support/list-machine.js';
-import { sharedObjects, type TestGroup, type TestNode } from '../support/nodes.js';
+import { partitionId, sharedObjects, type TestGroup, type TestNode } from '../support/nodes.js';
 
 interface History {
   readonly elections: number;
@@ -124,11 +125,101 @@ test.each([0, 20])(
     }),
 );
 
-test('replicas whose comparisons get no answer still form a group', () =>
+const uncompared = ({ complaints }: TestNode): string[] =>
+  complaints.filter((line) => line.includes('cannot be compared'));
+
+/** A release up to 0.4.0 does not know the kind of the request. */
+function answerAsOlderRelease(group: TestGroup): void {
+  group.onAsk = ({ request }) => {
+    request[1] = 99;
+    return (answer) => answer;
+  };
+}
+
+test('replicas that cannot compare their logs still form a group, and say so', () =>
   three(3, {}, async (group) => {
     await appendMany(group, 3);
-    group.onAsk = () => 'lose';
+    await group.world.sleep(200);
+    answerAsOlderRelease(group);
     await restart(group, group.nodes);
     await appendMany(group, 1);
     await expectEqualReplicas(group);
+    for (const node of group.nodes) expect(uncompared(node)[0]).toContain('it runs 0.4.0 or earlier');
+  }));
+
+test('a comparison that gets no answer is repeated, and the replica follows nobody meanwhile', () =>
+  three(5, {}, async (group) => {
+    await fork(group, { elections: 1, entries: 5 }, { elections: 1, entries: 20 });
+    const { onAsk } = group;
+    group.onAsk = () => 'lose';
+    await group.node(1).start();
+    await group.world.sleep(20_000);
+    expect(group.node(1).replica.leader).toBe(0);
+    expect(await textsOf(group.node(1).replica.reader)).not.toContain('kept');
+    group.onAsk = onAsk;
+    await group.until(() => fencedIn(group).length > 0);
+    expect(group.node(1).replica.fault).toContain('that the majority lacks');
+  }));
+
+/** Node 1 starts and gets no messages, as after its group has removed it. */
+async function startRemoved(group: TestGroup): Promise<(leader: TestNode) => Promise<boolean>> {
+  group.travel = (_, from, to) => (from === 1 || to === 1 ? undefined : 1);
+  await group.node(1).start();
+  return ({ id }) => group.node(1).replica.compareBeforeRemoval(asReplicaId(id));
+}
+
+async function keptAfterRemoval(node: TestNode): Promise<readonly string[]> {
+  await node.running.removeReplica(partitionId, asReplicaId(node.id));
+  return node.running.divergedStates.names;
+}
+
+test('only the answer of a leader lets a removed replica go, and its lost entries are kept', () =>
+  three(6, {}, async (group) => {
+    await fork(group, { elections: 1, entries: 5 }, { elections: 1, entries: 20 });
+    const leader = await group.leader();
+    const compareWith = await startRemoved(group);
+    expect(await compareWith(group.node(leader.id === 2 ? 3 : 2))).toBe(false);
+    const { onAsk } = group;
+    group.onAsk = () => 'lose';
+    expect(await compareWith(leader)).toBe(false);
+    group.onAsk = onAsk;
+    expect(await compareWith(leader)).toBe(true);
+    expect(await keptAfterRemoval(group.node(1))).toEqual(['1']);
+  }));
+
+test('a removed replica whose leader cannot compare says so', () =>
+  three(6, {}, async (group) => {
+    await fork(group, { elections: 1, entries: 5 }, { elections: 1, entries: 20 });
+    const compareWith = await startRemoved(group);
+    answerAsOlderRelease(group);
+    expect(await compareWith(await group.leader())).toBe(true);
+    expect(uncompared(group.node(1))).toEqual([expect.stringContaining('it runs 0.4.0 or earlier')]);
+  }));
+
+/** Both histories use one term, and the majority trims, so that no sample shows the difference. */
+async function forkWithoutTrace(group: TestGroup, hasSeenFork: boolean): Promise<void> {
+  await fork(group, { elections: 1, entries: 5 }, { elections: 1, entries: 20, trims: true });
+  const { options } = group.node(1);
+  group.node(1).options = { ...options, manager: { ...options.manager, hasSeenFork: () => hasSeenFork } };
+}
+
+test.each([
+  [true, ['1']],
+  [false, []],
+])(
+  'a removed replica whose entries the leader has trimmed, if a rollback is known (%s), keeps %j',
+  (hasSeenFork, kept) =>
+    three(1, archived(sharedObjects()), async (group) => {
+      await forkWithoutTrace(group, hasSeenFork);
+      const compareWith = await startRemoved(group);
+      expect(await compareWith(await group.leader())).toBe(true);
+      expect(await keptAfterRemoval(group.node(1))).toEqual(kept);
+    }),
+);
+
+test('a replica that knows of a rollback says that its leader has trimmed the entries to compare', () =>
+  three(1, archived(sharedObjects()), async (group) => {
+    await forkWithoutTrace(group, true);
+    await group.node(1).start();
+    expect(await group.until(() => uncompared(group.node(1))[0])).toContain('it has trimmed them');
   }));
