@@ -4,6 +4,7 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { covers, type DiskMark } from '../../../src/server/cluster/rollback/disk-mark.js';
 import { eventually } from '../../support/patience.js';
+import { runHere } from '../../cli/command-runner.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { copyOf } from '../support/local-node.js';
 import { smallSettings } from '../support/small-settings.js';
@@ -180,4 +181,41 @@ test('a node whose state is deleted while it runs goes on forwarding, and its st
     expect(seen).toMatchObject({ answeredBy: 3, leaders: [{ partition: 1 }] });
     expect(findings[0]).toMatchObject({ code: 'REPLICA_FAULT', nodes: [3] });
   });
+});
+
+test('a node whose replicas were moved while it was down keeps the records that only it has', async () => {
+  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1 });
+  await cluster.start();
+  const client = cluster.client();
+  await client.streams.create('app');
+  await client.append('app', ['a']);
+  await cluster.node(3).process.stop();
+  await cluster.node(2).process.stop();
+  const backup = copyOf(cluster.node(2).dataDirectory);
+  await cluster.node(2).start();
+  await cluster.ready([cluster.node(2)]);
+  await client.append('app', ['lost']);
+  await cluster.node(1).process.stop();
+  await cluster.node(2).process.kill();
+  cluster.wipe(2);
+  cpSync(backup, cluster.node(2).dataDirectory, { recursive: true });
+  await Promise.all([cluster.node(2).start(), cluster.node(3).start()]);
+  await cluster.ready(cluster.hosts.slice(1));
+  await client.append('app', ['b']);
+
+  await (await cluster.place()).start();
+  await client.cluster.setSetting('dead-node-delay-ms', '1000');
+  const holders = async () => (await client.cluster.partitions())[0]!.replicas.map(({ nodeId }) => nodeId).sort();
+  await expect.poll(holders).toEqual([2, 3, 4]);
+  await client.cluster.setSetting('dead-node-delay-ms', undefined);
+
+  await cluster.node(1).start();
+  const kept = async () =>
+    (await client.cluster.describe()).nodes.flatMap(({ divergedStates }) => divergedStates.map(({ name }) => name));
+  await expect.poll(kept).toContain('1');
+  await cluster.ready();
+  const run = (...words: string[]) => runHere([...words, '--address', cluster.node(2).address]);
+  expect(await run('status')).toMatchObject({ code: 1 });
+  expect(await run('partition', 'salvage', '--topic', 'saved')).toMatchObject({ code: 0 });
+  expect([...(await client.readPage('saved', { fromSeq: 0 }))].map(({ text }) => text)).toEqual(['lost']);
 });

@@ -123,30 +123,33 @@ test('a copy that starts beside its idle original is noticed, and its fork goes 
   await expect.poll(() => findingsOf(copy)).toContain('SEGMENT_LOST');
 });
 
-test.runIf(isSoak)('an erasure on a clone waits for its fork, and spares the history of the stopped original', async () => {
-  const { start, prefix } = await backedUp();
-  const objects = await objectsIn(`${prefix}/1/segments`);
-  const { logger, copiesSeen } = watchForCopies();
-  let skippedMs = 0;
-  const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
-  const first = await start('copy', { logger });
-  expect(copiesSeen()).toBe(1);
-  await snapshot(first);
-  await first.stop();
+test.runIf(isSoak)(
+  'an erasure on a clone waits for its fork, and spares the history of the stopped original',
+  async () => {
+    const { start, prefix } = await backedUp();
+    const objects = await objectsIn(`${prefix}/1/segments`);
+    const { logger, copiesSeen } = watchForCopies();
+    let skippedMs = 0;
+    const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
+    const first = await start('copy', { logger });
+    expect(copiesSeen()).toBe(1);
+    await snapshot(first);
+    await first.stop();
 
-  const clone = await start('copy', { logger, environment: { clock } });
-  expect(copiesSeen()).toBe(1);
-  skippedMs = 45_000;
-  expect(await command(clone, 'erase', '{topic="s"} |= "old 3"', '--yes')).toMatchObject({ code: 0 });
-  const erasure = async () => (await clone.node.api.call('ListErasures', {}, {})).erasures[0]!;
-  await expect.poll(async () => (await erasure()).waitsFor).toContain('is the clone, run `logboom snapshot fork`');
-  expect(await command(clone, 'snapshot', 'fork')).toMatchObject({ code: 0 });
-  await expect.poll(erasure).toMatchObject({ state: 'done' });
-  await clone.stop();
-  expect(await objectsIn(`${prefix}/1/segments`)).toEqual(expect.arrayContaining(objects));
-  expect(await read(await start('data', { logger }))).toEqual(old);
-  expect(copiesSeen()).toBe(1);
-});
+    const clone = await start('copy', { logger, environment: { clock } });
+    expect(copiesSeen()).toBe(1);
+    skippedMs = 45_000;
+    expect(await command(clone, 'erase', '{topic="s"} |= "old 3"', '--yes')).toMatchObject({ code: 0 });
+    const erasure = async () => (await clone.node.api.call('ListErasures', {}, {})).erasures[0]!;
+    await expect.poll(async () => (await erasure()).waitsFor).toContain('is the clone, run `logboom snapshot fork`');
+    expect(await command(clone, 'snapshot', 'fork')).toMatchObject({ code: 0 });
+    await expect.poll(erasure).toMatchObject({ state: 'done' });
+    await clone.stop();
+    expect(await objectsIn(`${prefix}/1/segments`)).toEqual(expect.arrayContaining(objects));
+    expect(await read(await start('data', { logger }))).toEqual(old);
+    expect(copiesSeen()).toBe(1);
+  },
+);
 
 test.each(rounds(['the command'], ['the command', 'the leader alone']))(
   'erasures on a clone cost its stopped original only the erased records, after a fork by %s',
