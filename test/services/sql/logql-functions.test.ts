@@ -12,8 +12,6 @@ test('logql_matches and logql_field see a row as a search does, with the index a
     { value: 'level=warn http.status=503' },
     { value: 'plain', attributes: { 'http.status': '200', user: 'Müller' } },
     ...Array.from({ length: 3000 }, (_, n) => ({ value: `all is well with order ${n}` })),
-    ...['sent by=ann, again', 'by=ann', '{"by":"bob,"}'].map((value) => ({ value })),
-    { value: 'by=ann,', attributes: { by: 'eve.' } },
   ];
   await client.append('web', records, { labels: { file: 'error.log' } });
   await indexCaughtUp(node);
@@ -39,9 +37,6 @@ test('logql_matches and logql_field see a row as a search does, with the index a
     ['unknown', '200'],
     ['unknown', null],
   ]);
-  const senders = "SELECT logql_field(line, attributes, 'by') AS name, count(*) FROM web GROUP BY 1 ORDER BY 1";
-  for (const noPushdown of [false, true])
-    expect((await rowsOf(node, senders, { noPushdown })).join(' ')).toBe('ann,2 bob,,1 eve.,1 ,3003');
   await client.topics.create('other');
   const ofBoth = (attributes: string): string =>
     `SELECT seq FROM (FROM web UNION ALL FROM other) WHERE logql_matches(line, ${attributes}, '{topic="web"} |= "plain"')`;

@@ -47,9 +47,9 @@ export interface Grouping {
   readonly hasExtremes: boolean;
 }
 
-/** Returns the log query of which `logql_field` gives a label. A value that only logfmt gives loses its punctuation, as in `field()`. */
-export const fieldQueryOf = (name: string, { hasLogfmt = true } = {}): string =>
-  name === detectedLevelLabel ? '{}' : `{} | json ${hasLogfmt ? '| logfmt ' : ''}| drop __error__`;
+/** Returns the log query of which `logql_field` gives a label. */
+export const fieldQueryOf = (name: string): string =>
+  name === detectedLevelLabel ? '{}' : '{} | json | logfmt | drop __error__';
 
 /**
  * Returns a function that makes a record of a line, as SQL's functions see it. A row does not tell labels from attributes.

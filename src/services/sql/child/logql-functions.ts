@@ -1,7 +1,6 @@
 /** The functions by which a statement sees a row as a search sees its record. They run LogQL's own pipeline. */
 import { BOOLEAN, DuckDBScalarFunction, VARCHAR, type DuckDBType } from '@duckdb/node-api';
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { valuesOfPair } from '../../../lib/parsers/common/logfmt.js';
 import { isBeyondAscii, labelName, topicLabel, type RecordView } from '../../query/common/records.js';
 import { fieldQueryOf, logQueryOf, pipelineOf, recordsWith, SentValues } from '../../query/for-tasks.js';
 import { invalidStatement } from '../common/errors.js';
@@ -39,12 +38,7 @@ const definitions: readonly Definition[] = [
         };
       }
       const pipeline = pipelineOf(fieldQueryOf(name));
-      const withoutLogfmt = pipelineOf(fieldQueryOf(name, { hasLogfmt: false }));
-      return (record) => {
-        const value = pipeline.run(record)?.label(name) ?? '';
-        const [ofPair = ''] = valuesOfPair(value);
-        return (ofPair === value || withoutLogfmt.run(record)?.label(name) === value ? value : ofPair) || null;
-      };
+      return (record) => pipeline.run(record)?.label(name) || null;
     },
   },
 ];

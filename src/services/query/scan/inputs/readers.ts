@@ -1,12 +1,10 @@
 /** Has a reader for each kind of input. */
 import { isAscii, isUtf8 } from 'node:buffer';
-import { valuesOfPair } from '../../../../lib/parsers/common/logfmt.js';
 import { passed, type BlockRows } from '../../columns/block-rows.js';
 import type { ColumnPipeline } from '../../columns/column-pipeline.js';
 import { leaveUnknown } from '../../columns/conditions.js';
-import { computed, type ColumnOf } from '../../columns/derived.js';
 import { detectedLevelLabel, type IndexCondition } from '../../common/records.js';
-import { errorLabel, extractedSuffix } from '../../pipeline/stage.js';
+import { errorLabel } from '../../pipeline/stage.js';
 import { groupRowsMax } from '../../segment/directory.js';
 import { firstCode, unknownCode, type ColumnValues } from '../../segment/values.js';
 import { columnQueriesOf, pipelineOf, type ColumnQuery } from '../compiled.js';
@@ -57,22 +55,12 @@ class AttributeReader extends InputReader {
 
 class FieldReader extends InputReader {
   readonly #name: string;
-  readonly #column: ColumnOf;
+  readonly #columns: ColumnPipeline;
 
   constructor(name: string) {
     super();
     this.#name = name;
-    const columnOf = (hasLogfmt: boolean): ColumnOf => {
-      const { names } = columnsOf(`sum by (${name}) (count_over_time(${fieldQueryOf(name, { hasLogfmt })} [1s]))`);
-      return (rows, run) => names(rows, run, name);
-    };
-    const whole = columnOf(true);
-    const bare = computed([whole, columnOf(false)], ([value = '', other]) =>
-      value === other ? value : valuesOfPair(value)[0],
-    );
-    const mayBePair = ({ group }: BlockRows): boolean =>
-      name.endsWith(extractedSuffix) || group.column('logfmt', name) !== '';
-    this.#column = (rows, run) => (mayBePair(rows) ? bare : whole)(rows, run);
+    this.#columns = columnsOf(`sum by (${name}) (count_over_time(${fieldQueryOf(name)} [1s]))`);
   }
 
   read(rows: BlockRows): RunIds[] {
@@ -82,7 +70,7 @@ class FieldReader extends InputReader {
     for (const kind of name === detectedLevelLabel ? [] : (['json', 'logfmt'] as const))
       for (const run of rows.runs) leaveUnknown(rows, run, rows.group.column(kind, errorLabel));
     return rows.runs.map((run) =>
-      this.idsOfColumn(rows, run, isKnown?.(run) === false ? undefined : this.#column(rows, run)),
+      this.idsOfColumn(rows, run, isKnown?.(run) === false ? undefined : this.#columns.names(rows, run, name)),
     );
   }
 }
