@@ -271,6 +271,7 @@ export class FileSource implements AgentSource {
     const { tracker } = follower;
     const { processor } = run;
     const { labels, resources } = this.#options;
+    if (run.saved && !(await follower.prepareRestore())) return 'idle';
     if (run.saved) follower.restore(this.#startOf(run.saved));
     run.saved = undefined;
     if (this.#hasBacklog && !this.#keepReaders()) {

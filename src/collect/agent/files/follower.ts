@@ -150,6 +150,14 @@ export class Follower implements Holder, Polled {
     return this.#options.resources.descriptors.use(this, work);
   }
 
+  /**
+   * Scans again if the cap has closed the files, because the first restore would forget one that is gone meanwhile, and its loss.
+   * It must be called within `use`, and returns what `refresh` does.
+   */
+  async prepareRestore(): Promise<boolean> {
+    return this.#isRestored || !this.#isReleased || this.refresh();
+  }
+
   /** Must be called within `use`. */
   restore(saved: TrackedFiles): void {
     this.losses.restore(saved.generations);
