@@ -1,6 +1,7 @@
 /** A node that needs the states of several partitions imports one after the other. */
 import { describe, expect, it } from 'vitest';
 import { asPartitionId } from '../../../../src/lib/base/ids.js';
+import { isSampleRequest } from '../../../../src/core/partition/checkpoint/log-sample.js';
 import { ImportPermits } from '../../../../src/core/partition/install/import-permits.js';
 import type { ArchivingOptions, BootstrapStatus } from '../../../../src/core/partition/index.js';
 import { ObjectStoreError } from '../../../../src/core/object-store/types.js';
@@ -104,7 +105,8 @@ describe('a node that returns when the logs of its partitions were trimmed', () 
         isAway && name.includes('/1/chunks/')
           ? Promise.reject(new ObjectStoreError('UNAVAILABLE', 'away'))
           : get(name, options);
-      group.onAsk = () => 'lose';
+      // The peers give no state either. They still compare logs, without which the node would follow none of them.
+      group.onAsk = ({ request }) => (isSampleRequest(request) ? (answer) => answer : 'lose');
       await away.start();
       const [first, ...others] = partitions.map((partition) => away.running.replicaOf(partition));
       await group.until(() => others.every(({ status }) => status.appliedLsn > 40), 600_000);
