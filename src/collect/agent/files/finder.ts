@@ -43,7 +43,9 @@ export class FileFinder {
   readonly #options: FileFinderOptions;
   readonly #files: FileSystem;
   readonly #visited = new Map<string, Visited>();
-  readonly #problems = new Map<string, string>();
+  #problems = new Map<string, string>();
+  /** A search that is under way has not met all problems again, and one that vanished would get a second ledger entry. */
+  #shownProblems = this.#problems;
   /** The paths named by events. A trailing slash marks a directory in which anything may have changed. */
   readonly #announced = new Set<string>();
   readonly #work = new Semaphore(1);
@@ -58,7 +60,7 @@ export class FileFinder {
 
   /** Returns the problem of each directory that cannot be searched, by path. */
   problems(): ReadonlyMap<string, string> {
-    return this.#problems;
+    return this.#shownProblems;
   }
 
   /** Searches everything now, and from then on periodically. */
@@ -66,10 +68,11 @@ export class FileFinder {
     return this.#inOrder(async () => {
       clearTimeout(this.#timer);
       this.#searchId += 1;
-      this.#problems.clear();
+      this.#problems = new Map();
       const found: string[] = [];
       for (const root of await this.#roots()) await this.#visit(root, [], found, true);
       for (const [directory, { searchId }] of this.#visited) if (searchId !== this.#searchId) this.#leave(directory);
+      this.#shownProblems = this.#problems;
       await this.#options.onFound(found, true);
       const { searchMs, pollMs } = this.#options.resources.timings;
       const isWatched = [...this.#visited.values()].every(({ watch }) => watch?.isActive);
