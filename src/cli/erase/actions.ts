@@ -14,6 +14,7 @@ import {
   compactedText,
   erasureListText,
   exportsText,
+  inStatesText,
   leftOutText,
   leftoversText,
   othersText,
@@ -83,15 +84,18 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   const topics = flags.topic === undefined ? undefined : await topicsOf(client, context, flags.topic);
   const times = { startNanos: nanosOf(flags.since), endNanos: nanosOf(flags.until) };
   const options = { topics, ...times, signal, deadlineMs: flags.searchDeadlineMs };
-  const [keptWhole] = await Promise.all([
+  const [{ keptWhole, ofStates }] = await Promise.all([
     nameLeftTopics(client, context, topics),
     nameExports(client, context),
     nameSamples(client, context),
   ]);
   const checked = <Found extends Matches>(found: Found): Found => {
     checkTopics(context, found, topics !== undefined);
-    const compacted = found.topics.filter(({ topic, records }) => records !== 0 && keptWhole.has(topic));
-    if (compacted.length > 0) context.note(compactedText(compacted.map(({ topic }) => topic)));
+    const matched = found.topics.filter(({ records }) => records !== 0).map(({ topic }) => topic);
+    const compacted = matched.filter((topic) => keptWhole.has(topic));
+    if (compacted.length > 0) context.note(compactedText(compacted));
+    const needed = matched.filter((topic) => ofStates.has(topic));
+    if (needed.length > 0) context.note(inStatesText(needed));
     return found;
   };
   if (flags.dryRun) {
@@ -133,18 +137,21 @@ async function nameSamples(client: LogboomClient, context: CommandContext): Prom
 
 /**
  * A topic is hidden while it is recovered, but has records on the disks. A snapshot may have the text in a form that no query finds.
- * Returns the topics that keep all records, as compacted ones do.
+ * Returns the topics that keep all records, as compacted ones do, and both streams of each replicated state.
  */
 async function nameLeftTopics(
   client: LogboomClient,
   context: CommandContext,
   named: readonly string[] = [],
-): Promise<Set<string>> {
+): Promise<{ keptWhole: Set<string>; ofStates: Set<string> }> {
   const snapshots: string[] = [];
   const keptWhole = new Set<string>();
+  const ofStates = new Set<string>();
   try {
     for await (const { name, shards } of client.topics.list({ signal: context.signal, deadlineMs: 5000 })) {
-      if (stateStreamOf(name) !== undefined && shards[0]?.nextSeq && !named.includes(name)) snapshots.push(name);
+      const state = stateStreamOf(name);
+      if (state !== undefined) ofStates.add(state).add(name);
+      if (state !== undefined && shards[0]?.nextSeq && !named.includes(name)) snapshots.push(name);
       if (shards[0]?.keepAll) keptWhole.add(name);
       if (shards[0]?.recovering)
         context.note(
@@ -155,7 +162,7 @@ async function nameLeftTopics(
     if (!isLogboomError(error)) throw error;
   }
   if (snapshots.length > 0) context.note(statesText(snapshots));
-  return keptWhole;
+  return { keptWhole, ofStates };
 }
 
 /** The bytes of the text are not gone while another record has it. */

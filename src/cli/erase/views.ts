@@ -64,6 +64,13 @@ export function compactedText(topics: readonly string[]): string {
   );
 }
 
+export function inStatesText(topics: readonly string[]): string {
+  return (
+    `There are matches in ${someTopics(topics)}, which a replicated state needs. The state cannot start if an erasure takes its snapshot, ` +
+    'or a record that no snapshot covers. Follow "Erasing a person" in docs/read/state.md.'
+  );
+}
+
 export function leftOutText(snapshots: readonly string[]): string {
   return (
     `A pattern in --topic leaves out the snapshots of a replicated state, so these are not searched, and may have the text: ${someTopics(snapshots)}. ` +

@@ -87,6 +87,33 @@ test('delete-records says before its question that a replicated state needs the 
   expect(await errorsOf()).toMatch(/kv holds a replicated state[^]*Delete up to 2/);
 });
 
+test('a deletion or a retention warns of both streams of a replicated state, in a dry run too', async () => {
+  const snapshots = snapshotStreamOf('stock', 'v1');
+  await fill('stock');
+  await fill(snapshots);
+  for (const [name, warning] of [
+    ['stock', 'stock holds a replicated state'],
+    [snapshots, `${snapshots} has the snapshots of the replicated state stock`],
+  ] as const) {
+    for (const line of [`topic delete ${name}`, `topic update ${name} --retention-age 1s`])
+      expect((await typed(line, 'n')).errors).toContain(warning);
+    expect((await script(`topic update ${name} --retention-age 30d --dry-run`)).errors).toContain(warning);
+    expect((await script(`topic update ${name} --retention-age 0 --dry-run`)).errors).not.toContain(warning);
+  }
+});
+
+test('an erasure says before its question that a replicated state needs a match', async () => {
+  const snapshots = snapshotStreamOf('accounts', 'v1');
+  await fill('accounts');
+  const errorsOf = async (topic: string, text: string): Promise<string> =>
+    (await typed(`erase {}|="${text}" --topic ${topic}`, 'n')).errors;
+  expect(await errorsOf('accounts', 'b')).not.toContain('state needs');
+  await fill(snapshots);
+  for (const topic of ['accounts', snapshots])
+    expect(await errorsOf(topic, 'b')).toContain(`There are matches in ${topic}, which a replicated state needs`);
+  expect(await errorsOf('accounts', 'z')).not.toContain('state needs');
+});
+
 test('a topic that keeps every record refuses a retention without a question, and the status says that it only grows', async () => {
   await fill('table', 2);
   expect((await script('status')).text).not.toContain('frees nothing');

@@ -7,6 +7,7 @@ import type { CommandContext } from '../../common/context.js';
 import { CommandError } from '../../common/failure.js';
 import { formatTime } from '../../common/format.js';
 import { findSnapshots, listWaitMs, takeSnapshots, timeAfter, type LastSnapshot } from './last-snapshots.js';
+import { stateWarnings } from './state-warnings.js';
 
 export interface Deletion {
   /** The question says how many records go. Without one, none go yet, and a failed snapshot is not mentioned. */
@@ -38,10 +39,12 @@ export async function prepareDeletion(
     if (asks) await confirm(context, question);
     return [];
   }
-  const [found, removal] = await Promise.all([
+  const [found, removal, states] = await Promise.all([
     findSnapshots(client, [...new Set(shards.map(({ partition }) => partition))], context.signal),
     openErasureWarning(client, context.signal),
+    stateWarnings(client, shards, context.signal),
   ]);
+  for (const warning of states) context.note(warning);
   const expected = warningOf(found) ?? removal;
   const promise = `A snapshot is taken first, which keeps the records for ${formatDurationMs(recoverableMsOf(found))}.`;
   if (asks) await confirm(context, `${expected ?? promise}\n${question}`);

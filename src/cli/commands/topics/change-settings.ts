@@ -24,6 +24,7 @@ import {
   type RetentionForecast,
 } from '../deletion/forecast.js';
 import { prepareDeletion } from '../deletion/prepare-deletion.js';
+import { stateWarnings } from '../deletion/state-warnings.js';
 import { changeNotes, changesLocalLimits } from './stream-tiers.js';
 
 type Info = StreamInfo | TopicInfo;
@@ -58,6 +59,8 @@ export async function changeSettings<Changed extends Info>(
     for (const note of tierNotes(before, settings)) context.note(`with this change, ${note}`);
     if (isProtectedFrom(before, settings)) context.note(`${before.name} is protected, and would refuse this change`);
     if (breaksKeepAll(before, settings)) context.note('a topic that keeps every record would refuse a retention');
+    if (shortensRetention(before, settings))
+      for (const warning of await stateWarnings(client, shardsOf(before), context.signal)) context.note(warning);
     return;
   }
   const { forecast, notes }: Prepared = hasAnySetting(settings, [...retentionNames, ...localLimitNames])

@@ -1,7 +1,7 @@
 /** `logboom stream delete-records` deletes the oldest records of a stream, up to a position. */
 import type { Command } from 'commander';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { shardName, stateStreamOf, topicOfStream } from '../../../lib/base/shards.js';
+import { shardName, topicOfStream } from '../../../lib/base/shards.js';
 import type { LogboomClient } from '../../../client/index.js';
 import { yesOption, type AskOptions } from '../../common/ask.js';
 import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
@@ -61,8 +61,6 @@ async function deleteRecords(
   const question = `Delete up to ${formatCount(beforeSeq - info.firstSeq)} of ${plural(recordsIn([info]), 'record')} of ${name}?`;
   if (deletes && info.keepAll)
     context.note(`${name} keeps every record, so those before ${beforeSeq} may hold the present value of a key`);
-  if (deletes && (await hasSnapshots(client, name, signal)))
-    context.note(`${name} holds a replicated state, which cannot start if records after its newest snapshot are gone`);
   const notes = deletes ? await prepareDeletion(client, context, options, { question, shards: [info] }) : [];
   const { firstSeq, nextSeq } = await client.streams.deleteBefore(name, beforeSeq, {
     signal,
@@ -73,10 +71,4 @@ async function deleteRecords(
   await context.output.write(context.format === 'json' ? toJsonLine({ name, deleted, firstSeq, nextSeq }) : text);
   if (firstSeq < beforeSeq) context.note(`the records from seq ${firstSeq} on stay, because a batch is never split`);
   for (const note of notes) context.note(note);
-}
-
-async function hasSnapshots(client: LogboomClient, name: string, signal: AbortSignal): Promise<boolean> {
-  for await (const stream of client.streams.list({ prefix: `${name}.`, signal }))
-    if (stateStreamOf(stream.name) === name) return true;
-  return false;
 }
