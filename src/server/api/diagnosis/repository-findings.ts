@@ -24,8 +24,10 @@ function findingOf({ code, message, details }: Cause, reporters: readonly Node[]
         severity: 'degraded',
         what: `${reporters.map(({ name }) => name).join(', ')} cannot use the snapshot repository: ${message}`,
         action:
-          'Fix the cause; see docs/operate/object-storage.md. Nodes retry automatically. Until then, these nodes take no snapshots, and trimming may wait. ' +
-          'Reads of tiered history may fail, and the lag of a group that is there may show too high.',
+          'Fix the cause; see docs/operate/object-storage.md. Nodes retry automatically. Until then, these nodes take no snapshots, and trimming may wait.' +
+          (details['readable'] === 'true'
+            ? ''
+            : ' Reads of tiered history may fail, and the lag of a group that is there may show too high.'),
         nodes,
         details: { cause: message },
       });
