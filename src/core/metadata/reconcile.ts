@@ -90,7 +90,14 @@ export function nextReconcileStep(
   const outdated = [...actual.voters, ...actual.learners].find((id) => id >= desired.nextReplicaId);
   if (outdated !== undefined) return wait('table-outdated', outdated);
   const plan = new Plan(desired, actual, facts);
-  return plan.dropLearner() ?? plan.addOrPromote() ?? plan.retireId() ?? plan.removeVoter() ?? plan.rest();
+  return (
+    plan.replaceLostLeader() ??
+    plan.dropLearner() ??
+    plan.addOrPromote() ??
+    plan.retireId() ??
+    plan.removeVoter() ??
+    plan.rest()
+  );
 }
 
 export interface PlacementReport {
@@ -134,6 +141,7 @@ function isOut(replicaId: ReplicaId, { voters, learners, highestReplicaId }: Act
 class Plan {
   readonly #wanted: readonly ReplicaView[];
   readonly #leaving: readonly ReplicaId[];
+  readonly #isLeaderLost: boolean;
   readonly #nodeOf: ReadonlyMap<ReplicaId, NodeId>;
   readonly #actual: ActualConfiguration;
   readonly #facts: GroupStatus;
@@ -143,9 +151,21 @@ class Plan {
     this.#leaving = desired.replicas
       .filter(({ state }) => state === 'leaving' || state === 'lost')
       .map(({ replicaId }) => replicaId);
+    this.#isLeaderLost = desired.replicas.some(
+      ({ replicaId, state }) => replicaId === facts.leader && state === 'lost',
+    );
     this.#nodeOf = new Map(desired.replicas.map(({ replicaId, nodeId }) => [replicaId, nodeId]));
     this.#actual = actual;
     this.#facts = facts;
+  }
+
+  /**
+   * A lost replica runs until its node has compared it with another leader, and its replacement on that node is created only
+   * then. So one that has won an election meanwhile must hand over, as soon as the group can do without it.
+   */
+  replaceLostLeader(): ReconcileStep | undefined {
+    const to = this.#isLeaderLost && this.#isHealthyWithout(this.#facts.leader) ? this.#successor() : undefined;
+    return to === undefined ? undefined : { type: 'transfer-leadership', to };
   }
 
   /** An unwanted learner can be removed at once, because it does not count toward the quorum. */

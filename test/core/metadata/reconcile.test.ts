@@ -113,6 +113,7 @@ const isServing = (conf: ActualConfiguration, healthy: ReadonlySet<ReplicaId>): 
 
 describe('the next step', () => {
   const swap = partition([replica(1), replica(2), replica(4, 'joining'), replica(3, 'leaving')]);
+  const rebuild = partition([replica(1), replica(2), replica(4, 'joining'), replica(3, 'lost')]);
 
   test.each<[string, PartitionView, ActualConfiguration, GroupStatus, string]>([
     ['a new replica begins as a learner', swap, configuration([1, 2, 3]), facts(1, [1, 2, 3]), 'add-learner 4'],
@@ -138,6 +139,20 @@ describe('the next step', () => {
       configuration([1, 2, 3], [4]),
       { ...facts(3, [1, 2, 3, 4]), declined: new Set([asReplicaId(1)]) },
       'transfer to 2',
+    ],
+    [
+      'a lost leader hands over, because its replacement is created only after that',
+      rebuild,
+      configuration([1, 2, 3], [4]),
+      facts(3, [1, 2, 3]),
+      'transfer to 1',
+    ],
+    [
+      'but not while the others are no majority without it',
+      rebuild,
+      configuration([1, 2, 3], [4]),
+      facts(3, [1, 3]),
+      'wait: unreachable 4',
     ],
     ['nobody wanted is done', partition([replica(1)]), configuration([1]), facts(1, [1]), 'done'],
     ['a surplus learner goes', partition([replica(1)], 9), configuration([1], [2]), facts(1, [1, 2]), 'remove 2'],
