@@ -3,6 +3,7 @@
  * The file only saves time: without it, or if it cannot be read or written, the grace periods begin again.
  */
 import { readJsonFile, writeJsonFile } from '../../../lib/base/json-file.js';
+import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { CollectionMemory, type UnusedAges } from '../../snapshot/index.js';
 
@@ -36,13 +37,18 @@ export class UnusedObjectsFile {
     }
   }
 
-  /** @throws DiskError */
   async save(place: string, { ages }: CollectionMemory): Promise<void> {
     const hasAges = Object.values(ages).some((ofKind) => Object.keys(ofKind).length > 0);
     if (!hasAges && !this.#hasAges) return;
     this.#hasAges = true;
-    await writeJsonFile(this.#environment.disk, this.#path, { format, place, ages, crc32: this.#checksum(ages) });
-    this.#hasAges = hasAges;
+    const { disk, logger } = this.#environment;
+    try {
+      await writeJsonFile(disk, this.#path, { format, place, ages, crc32: this.#checksum(ages) });
+      this.#hasAges = hasAges;
+    } catch (error) {
+      if (!isDiskError(error)) throw error;
+      logger.info('the grace periods of unused objects were not stored', { file: this.#path, error: String(error) });
+    }
   }
 
   #checksum(ages: unknown): number {

@@ -482,6 +482,27 @@ describe('a snapshot of a group of three', () => {
     });
   });
 
+  it('is collected without a complaint by a node that cannot store the grace periods', async () => {
+    const objects = sharedObjects();
+    const over = { manifestsKept: 1, collectEveryMs: 1000, graceMs: 10_000 };
+    await singleNode(16, archived(objects, over), async (node, group) => {
+      await group.until(() => node.repository?.problem === '');
+      let refusals = 0;
+      node.disk.intercept = ({ kind, path }) => {
+        if (kind !== 'write' || !path.includes('.unused.json')) return undefined;
+        refusals += 1;
+        return { kind: 'fail', code: 'ENOSPC' };
+      };
+      for (const value of ['one', 'two']) {
+        await group.propose(node, value);
+        await node.replica.snapshot();
+      }
+      await group.until(() => [...objects.objects.keys()].filter((name) => name.includes('/manifests/')).length === 1);
+      expect(refusals).toBeGreaterThan(0);
+      expect(node.complaints).toEqual([]);
+    });
+  });
+
   it('is kept as the first of its hour, while later ones are collected', async () => {
     const objects = sharedObjects();
     const over = { manifestsKept: 1, hoursKept: 1, collectEveryMs: 1000, graceMs: 10_000 };
