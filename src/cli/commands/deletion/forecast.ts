@@ -65,8 +65,10 @@ export async function forecastShard(
   const { name } = stream;
   const { retentionAgeMs = stream.retentionAgeMs, retentionBytes = stream.retentionBytes } = change;
   const limits = { retentionAgeMs, retentionBytes };
+  // A read of the shard by itself would keep the topic from growing.
+  const method = stream.shardCount === 1 ? 'readTopicPage' : 'readPage';
   const { beforeMs, isTooLarge, ...deletes } = await countExpiring(stream, limits, Date.now(), async (read) => {
-    const [batch] = (await client.readPage(name, { ...read, signal })).batches;
+    const [batch] = (await client[method](name, { ...read, signal })).batches;
     return batch && { fromSeq: batch.firstSeq + batch.windowOffset, count: batch.recordCount };
   });
   const causes = [
