@@ -63,19 +63,19 @@ export class CsvLines {
     if (this.candidate.isOpen) this.#settle(undefined, out);
   }
 
-  take(row: TextEntry, out: RecordOutput): void {
+  /** @param hasMark the line began with a byte order mark */
+  take(row: TextEntry, out: RecordOutput, hasMark = false): void {
     const table = this.#table;
     const { buffer, start, end } = row;
-    const isPlain =
-      row.cutBytes === 0 &&
-      row.problem === undefined &&
-      end - start <= headerBytesMax &&
-      skipBlanks(buffer, start, end) < end;
+    const isBlank = skipBlanks(buffer, start, end) >= end;
+    const isPlain = row.cutBytes === 0 && row.problem === undefined && end - start <= headerBytesMax && !isBlank;
     if (this.candidate.isOpen) this.#settle(isPlain && !isComment(row) ? row.text : undefined, out);
+    if ((isBlank || hasMark) && table.mayBeOfWords()) table.words.noteBreak();
     const isSettled = (table.phase & ~(isConfirmed | isDoubted)) === 0 && table.delimiters.length === 1;
     const header = table.header;
     // A program that starts again writes its header again.
     const isRepeated = isPlain && header?.length === end - start && header.compare(buffer, start, end) === 0;
+    if (isRepeated) table.words.endBreak(false);
     if (isRepeated && table.isRenamed) table.phase &= ~(awaitsHeader | hasSeparator | isDoubted);
     else if (isRepeated && !table.isDeclared) {
       table.phase &= ~(awaitsHeader | hasSeparator | isDoubted);
@@ -102,7 +102,8 @@ export class CsvLines {
 
   #hasForeignWords(row: TextEntry): boolean {
     const table = this.#table;
-    return table.isOfWords() && this.#areForeign(table.ownCells(row.text));
+    if (!table.isOfWords() || !table.words.mayBeForeign(row.buffer[row.start] as number)) return false;
+    return this.#areForeign(table.ownCells(row.text));
   }
 
   #areForeign(cells: readonly string[]): boolean {
@@ -113,7 +114,8 @@ export class CsvLines {
 
   #learnWords(row: TextEntry): void {
     const table = this.#table;
-    if (!table.isOfWords()) return;
+    table.words.endBreak(true);
+    if (!table.isOfWords() || !(table.words.isLearning || table.phase & isDoubted)) return;
     const cells = table.ownCells(row.text);
     if (!table.fits(cells)) return;
     if (table.phase & isDoubted && table.words.areContinuedBy(cells)) table.phase &= ~isDoubted;

@@ -89,13 +89,14 @@ export class CsvRows implements Joiner {
       this.flush(out);
     }
     // Files joined with `cat` have a byte order mark at the start of each part.
-    if (!row.isOpen && hasAt(line.buffer, line.start, line.end, byteOrderMark)) line.start += byteOrderMark.length;
+    const hasMark = !row.isOpen && hasAt(line.buffer, line.start, line.end, byteOrderMark);
+    if (hasMark) line.start += byteOrderMark.length;
     if (!row.isOpen && (table.isDeclared || isComment(line))) return this.#lines.take(line, out);
     const delimiters = table.isAtTop() ? table.possibleDelimiters() : table.delimiters;
     const goesOn = line.cutBytes === 0 && endsInQuotes(line.buffer, line.start, line.end, delimiters, row.isOpen);
     if (row.isOpen) row.appendLine(line);
     else if (goesOn) row.hold(line);
-    else return this.#lines.take(line, out);
+    else return this.#lines.take(line, out, hasMark);
     if (goesOn) return;
     this.#lines.take(row, out);
     row.close();

@@ -157,8 +157,13 @@ export class CsvTable {
 
   /** Whether no value sets the rows apart from a header, and they are not marked for a guess anyway. */
   isOfWords(): boolean {
-    const hasOwnNames = this.options.columns === undefined && !this.isDeclared && this.namedCount > 1;
-    return this.shape === Shape.isKnown && hasOwnNames && !(this.phase & isGuess);
+    return this.shape === Shape.isKnown && this.mayBeOfWords();
+  }
+
+  /** This is also true before the first row. */
+  mayBeOfWords(): boolean {
+    const hasOwnNames = this.header !== undefined && this.options.columns === undefined && !this.isDeclared;
+    return this.shape <= Shape.isKnown && hasOwnNames && this.namedCount > 1 && !(this.phase & isGuess);
   }
 
   /** Marks the rows up to the next header. */

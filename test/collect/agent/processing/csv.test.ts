@@ -351,19 +351,26 @@ test.each([
 
 test.each([
   ['unusual names', 'user,action ann,login ann,logout !Ort,Art !Ulm,rot !Kiel,rot user,action bob,login'],
-  ['names in the style of the rows', 'name,city ann,ulm bob,ulm !animal,sound !dog,bark !cat,purr'],
+  ['names after a blank line', 'name,city ann,ulm bob,ulm  !animal,sound !dog,bark !cat,purr'],
+  ['names after a byte order mark', 'name,city ann,ulm !\ufeffanimal,sound !dog,bark'],
   ['usual names', 'name,city Ann,Ulm Bob,Kiel !Host,State !Web,Up'],
   ['names above capitals', 'name,city Ann,Ulm Bob,Kiel Eve,Bonn !fruit,colour !Apple,Red'],
-  ['names above the same keys', 'user,action ann,login !person,place !ann,ulm'],
+  ['names above the same keys', 'user,action ann,login !Person,Place !ann,ulm'],
   ['names above numbers', 'user,action ann,login !Ort,Menge !Ulm,4'],
   ['names at the end', 'user,action ann,login !Ort,Art'],
-  ['a new row before a known one', 'user,action ann,login bob,logout eve,login ann,logout'],
-  ['new rows, until a known one', 'user,action ann,login !bob,logout !eve,pay dan,login ann,pay'],
+  ['a new row before a known one', 'user,action ann,login Bob,Logout eve,login ann,logout'],
+  ['new rows, until a known one', 'user,action ann,login !Bob,Logout !eve,pay dan,login ann,pay'],
+  ['new words in every row', 'name,city ann,ulm bob,kiel eve,bonn dan,jena'],
+  ['names of people', 'Name,City Ann,Ulm Mary_Jane,New_York van_Dijk,Delft JP,NYC Émile,Évry 李,北京'],
+  ['empty cells', 'name,city,note Ann,Ulm, Bob,Kiel,late ,,none Eve,Bonn,'],
+  ['settings', 'key,value colour,red type,file shape,round'],
+  ['a blank line after every line', 'name,city  ann,ulm  bob,kiel  eve,bonn'],
+  ['a blank line before the same header', 'name,city ann,ulm  name,city bob,kiel eve,bonn'],
   ['numbered hosts', 'host,state web-1,up web-2,down web-3,slow'],
   ['sentences', 'user,message ann,has_come_in_late bob,has_left_the_house'],
 ])('in a table of words with %s, the lines with ! are marked, also across restarts', async (_, text) => {
   const lines = text.split(' ').map((line) => line.replaceAll('_', ' '));
-  const expected = lines.filter((line) => line !== lines[0]);
+  const expected = lines.filter((line) => line !== lines[0]).map((line) => line.replace('\ufeff', ''));
   const factory = await loadProcessor(csv);
   for (const restarts of [false, true]) {
     const out = new Collected();
