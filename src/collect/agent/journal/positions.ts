@@ -96,18 +96,23 @@ export function planReading(
  * Returns the files that have appeared with entries from before the position, which may have been read from another
  * file. Must be called before `planReading`.
  *
- * @param isOfOneMachine lets times count across sequences, as when journald moves its entries from memory to the disk
+ * @param isOfOneMachine lets times count too where journald may have moved entries from memory to the disk. Elsewhere an
+ * earlier time only shows that the clock was set back.
  */
 export function backdatedFiles(
   positions: ReadonlyMap<string, JournalPosition>,
   files: readonly JournalFile[],
   isOfOneMachine: boolean,
 ): JournalFile[] {
-  const newestMicros = Math.max(0, ...[...positions.values()].map(microsOf));
+  const onDisk = new Set(files.filter((file) => !file.path.startsWith('/run/')).map(({ id }) => id));
+  const inMemory = [...positions.values()].filter(
+    (position) => isOfOneMachine && !position.isGone && !Object.keys(position.files).some((id) => onDisk.has(id)),
+  );
+  const movedMicros = Math.max(-1, ...inMemory.map(microsOf));
   return files.filter(({ id, sequence, first, last, firstMicros }) => {
     const own = positions.get(sequence);
     if (first > last || (own && id in own.files && first <= own.last)) return false;
-    if (isOfOneMachine) return firstMicros <= newestMicros;
+    if (onDisk.has(id) && firstMicros <= movedMicros) return true;
     return own !== undefined && first <= own.done && firstMicros <= microsOf(own);
   });
 }

@@ -45,10 +45,17 @@ test.each([
   ['another host uploads late', 'A:a:5-9 B:b:1-9', 50, false, []],
   ['a power loss frees numbers', 'A:a@:5-6 A:b:7-8', 101, true, []],
   ['a file is rotated', 'A:a@:5-9 A:b:10-11', 101, true, []],
+  ['the clock is set back', 'A:a@:5-9 A:b:10-11', 50, true, []],
+  ['a reboot has an earlier time', 'A:a@:5-9 B:b:1-3', 50, true, []],
+  ['a reboot has an earlier time, and the journal is in memory', 'B:run:1-3', 50, true, []],
 ])('when %s, the files that may repeat entries are named once', (_, after, firstMicros, isOfOneMachine, expected) => {
   const positions = positionsAtEnd(filesOf('A:a:5-9'));
   positions.get('A')!.cursor = { sequence: 'A', number: 9, micros: 100 };
-  const files = filesOf(after).map((file) => ({ ...file, firstMicros: file.id === 'a' ? 60 : firstMicros }));
+  const files = filesOf(after).map((file) => ({
+    ...file,
+    path: `/${file.id}${file.path}`,
+    firstMicros: file.id === 'a' ? 60 : firstMicros,
+  }));
   expect(backdatedFiles(positions, files, isOfOneMachine).map(({ id }) => id)).toEqual(expected);
   planReading(positions, files, true);
   expect(backdatedFiles(positions, files, isOfOneMachine)).toEqual([]);
