@@ -79,6 +79,7 @@ export class Collectors {
   /** Makes `apply` return early, because a shutdown must not wait until every file is open. */
   interrupt(): void {
     this.#files.interrupt();
+    this.#containers?.interrupt();
   }
 
   /** Must be called before delivery closes, because listeners wait for their received messages to be stored. */

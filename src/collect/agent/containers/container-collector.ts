@@ -77,6 +77,11 @@ export class ContainerCollector implements SourceCollector<ContainersPipeline> {
     return [...this.#runtimes.flatMap(({ problem }) => problem ?? []), ...ofContainers];
   }
 
+  /** Notes the time of a stop, so that the next run needs only the engine's events from then on. */
+  interrupt(): void {
+    this.#downtime?.handle.wake();
+  }
+
   async close(): Promise<void> {
     await this.apply([]);
     await this.#leftovers.close();

@@ -298,6 +298,29 @@ describe('while the agent is down', () => {
     expect(agent.registry.losses).toMatchObject([{ cause, labels: { container: 'app' } }]);
   });
 
+  test('the health checks from before a stop make no entry in the ledger', async () => {
+    const { engine, agent } = await withEngine();
+    const app = engine.run('app');
+    appendFileSync(app.log, dockerLine('one\n'));
+    const pipeline = await pipelineTo('all');
+    const notedMs = (): number => Number(String(agent.registry.checkpoints.get('containers:docker')?.checkpoint.get('t')));
+    await agent.start(pipeline);
+    await expect.poll(agent.texts).toEqual(['one']);
+    await agent.registry.idle();
+    for (let count = 0; count < 256; count += 1) engine.checkHealth(app);
+    const checkedAtMs = Date.now();
+    await expect.poll(() => Date.now()).toBeGreaterThan(checkedAtMs + 3);
+    agent.collector.interrupt();
+    await agent.registry.idle();
+    const stoppedMs = notedMs();
+    expect(stoppedMs).toBeGreaterThan(checkedAtMs);
+    await agent.kill();
+    await expect.poll(() => Date.now()).toBeGreaterThan(stoppedMs);
+    await agent.start(pipeline);
+    await expect.poll(notedMs).toBeGreaterThan(stoppedMs);
+    expect(agent.registry.losses).toEqual([]);
+  });
+
   test('later events displace those of a container that came and went, and the ledger says so', async () => {
     const { engine, agent } = await withEngine();
     const pipeline = await pipelineTo('all');
