@@ -1,5 +1,5 @@
 /** `append --producer` warns when the server has forgotten a producer that has appended before. */
-import { appendFile, writeFile } from 'node:fs/promises';
+import { appendFile, readdir, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { FakeServer } from '../../client/fake-server.js';
@@ -24,12 +24,13 @@ async function start() {
 }
 
 test('a pipe starts at its first line again, with a warning that a new producer does not get', async () => {
-  const { server, append, forget } = await start();
+  const { server, directory, append, forget } = await start();
   expect([await append(['--producer=p']), await append(['--producer=p'], 'a\n')]).toEqual(['', '']);
   forget();
   expect(await append(['--producer=q'], 'b\n')).toBe('');
   expect(await append(['--producer=p'], 'a\n')).toMatch(/^{"warning":".*forgotten producer p .*first line/);
   expect(server.values('s')).toEqual(['a', 'b', 'a']);
+  expect(await readdir(path.join(directory, 'state'))).toHaveLength(1);
 });
 
 test('a file continues from the local checkpoint, with one warning', async () => {
