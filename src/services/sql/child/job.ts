@@ -161,6 +161,8 @@ class Run {
     const isProvided = (table: SqlNode): boolean => isOfPostgres && isOfCatalog(table);
     this.#uses = tablesOf(this.#root, isProvided);
     this.#isOnCatalog = isOfPostgres && nodesOf(this.#root).some(isOfCatalog);
+    // Tools send such statements themselves, and their users could do nothing about a warning.
+    if (this.#isOnCatalog) this.#warnings = [];
     const definitions = isOfPostgres ? catalogDefinitionsOf(this.#root, session, () => ask('list', undefined)) : [];
     const views = this.#uses.map(({ names }) => this.#viewOf(names));
     if (this.#calls('logql_matches')) this.topics = ask('topics', undefined);

@@ -82,9 +82,9 @@ export interface SqlNode {
   readonly wanted?: string;
   /** The string or parameter that an array was made from. */
   readonly written?: () => SqlNode;
-  /** Both forms of a `regclass` or the like. */
   /** Says how the expression's result may differ from PostgreSQL's. */
   readonly warning?: string;
+  /** Both forms of a `regclass` or the like. */
   readonly object?: () => { readonly oid: SqlNode; readonly name: SqlNode };
 }
 

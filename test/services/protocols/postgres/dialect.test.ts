@@ -107,6 +107,7 @@ test("a session is warned once of each construct whose answer may differ from Po
   };
   const plain = String.raw`regexp_match(line, '^(GET|POST) (\S+)( \d+)?'), line ~ '\\y', line = '5', attributes->>'$id'`;
   expect(await warningOf(`SELECT 7 / 2, ${plain} FROM web`)).toBe('');
+  expect(await warningOf("SELECT regexp_match(relname, '((a)|(ab))(b?c)') FROM pg_catalog.pg_class")).toBe('');
   for (const [expression, warning] of [
     ['try(7)', 'runs in that dialect, where some results differ'],
     ['try(7 / 2)', '7 / 2 is 3.5'],
