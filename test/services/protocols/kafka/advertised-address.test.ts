@@ -7,7 +7,11 @@ import { connect as connectTls } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 import { noLogger, type Logger } from '../../../../src/lib/base/ports/logger.js';
 import { AddressCheck } from '../../../../src/services/protocols/kafka/cluster/address-check.js';
-import { digestOf, probeCluster } from '../../../../src/services/protocols/kafka/cluster/address-probe.js';
+import {
+  digestOf,
+  probeCluster,
+  refusesCertificate,
+} from '../../../../src/services/protocols/kafka/cluster/address-probe.js';
 import { metadata } from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { apiVersions } from '../../../../src/services/protocols/kafka/server/messages.js';
 import { readRequestFrame, responseFrame } from '../../../../src/services/protocols/kafka/wire/frames.js';
@@ -73,6 +77,9 @@ test('a listener with TLS names its cluster, whatever its CA, and also if it dem
   const { signal } = new AbortController();
   expect(await probeCluster(broker, { cert, key }, signal)).toBe(digestOf(clusterId ?? ''));
   expect(await probeCluster(broker, undefined, signal)).toBeUndefined();
+  const stranger = new TestAuthority().issue('node', { hosts: ['127.0.0.1'] });
+  const refused = { cert: stranger.certificate, key: stranger.key, requestCert: true };
+  expect(await probeCluster(broker, refused, signal)).toBe(refusesCertificate);
 });
 
 test('Kafka and earlier releases name their cluster in Metadata', async () => {
@@ -94,7 +101,7 @@ test('Kafka and earlier releases name their cluster in Metadata', async () => {
   expect(await probeCluster(broker, undefined, new AbortController().signal)).toBe(digestOf('kafka'));
 });
 
-test('silence changes no verdict, and clients wait only once for an address that drops packets', async () => {
+test('silence changes no verdict, and clients wait only once for an address that is slow or drops packets', async () => {
   const clock = new ManualClock();
   const verdicts: boolean[] = [];
   let answer = Promise.resolve<string | undefined>(undefined);
@@ -112,9 +119,27 @@ test('silence changes no verdict, and clients wait only once for an address that
   }
   expect(verdicts.splice(0)).toEqual([false, false, true, true, true, false]);
 
-  answer = new Promise(() => {});
+  answer = new Promise((resolve) => clock.setTimer(2000, () => resolve(undefined)));
   await Promise.all([check.refresh(), clock.advance(3000)]);
+  answer = new Promise(() => {});
   await clock.advance(1000);
+  await check.refresh();
+  await clock.advance(4000);
+  await check.refresh();
+  expect(verdicts).toEqual([false, false]);
+});
+
+test("a listener that refuses the node's certificate is probed once, and its address is advertised", async () => {
+  const clock = new ManualClock();
+  const verdicts: boolean[] = [];
+  const check = new AddressCheck({
+    clock,
+    clusterId: () => 'own',
+    probe: () => Promise.resolve(refusesCertificate),
+    onVerdict: (isForeign) => verdicts.push(isForeign),
+  });
+  check.run();
+  await clock.advance(60_000);
   await check.refresh();
   expect(verdicts).toEqual([false]);
 });

@@ -5,7 +5,7 @@
 import { ifInTime } from '../../../../lib/async/if-in-time.js';
 import { PeriodicTask } from '../../../../lib/async/periodic-task.js';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
-import { digestOf } from './address-probe.js';
+import { digestOf, refusesCertificate } from './address-probe.js';
 
 export interface AddressCheckParts {
   readonly clock: Clock;
@@ -18,6 +18,7 @@ export interface AddressCheckParts {
 
 const everyMs = 10_000;
 const freshMs = 1000;
+const slowMs = 500;
 const timeoutMs = 3000;
 const unformed = digestOf('');
 
@@ -28,7 +29,7 @@ export class AddressCheck {
   /** This is the last cluster that answered. It stays while the address is silent, because that cluster may only be restarting. */
   #found: string | undefined;
   #probedMs = -Infinity;
-  #hasTimedOut = false;
+  #isSlow = false;
   #probing: Promise<void> | undefined;
 
   constructor(parts: AddressCheckParts) {
@@ -45,23 +46,27 @@ export class AddressCheck {
     void this.#rounds.stop();
   }
 
-  /** Renews an old verdict. It does not wait for an address that drops packets, which would hold up every client. */
+  /** Renews an old verdict. It does not wait for an address that was slow before, which would hold up every client. */
   async refresh(): Promise<void> {
     if (this.#parts.clock.monotonicMs() - this.#probedMs < freshMs || this.#stopping.signal.aborted) return;
     this.#probing ??= this.#probe().finally(() => (this.#probing = undefined));
-    if (!this.#hasTimedOut) await this.#probing;
+    if (!this.#isSlow) await this.#probing;
   }
 
   async #probe(): Promise<void> {
     const { clock, clusterId, probe, onVerdict } = this.#parts;
     const { signal } = this.#stopping;
     const ask = async (limit: AbortSignal): Promise<{ digest: string | undefined }> => ({ digest: await probe(limit) });
+    const startedMs = clock.monotonicMs();
     // This rejects only on a stop.
     const answer = await ifInTime(clock, { ms: timeoutMs, signal }, ask).catch(() => undefined);
     if (signal.aborted) return;
     this.#probedMs = clock.monotonicMs();
-    this.#hasTimedOut = answer === undefined;
-    if (answer?.digest !== undefined && answer.digest !== unformed) this.#found = answer.digest;
+    this.#isSlow = this.#probedMs - startedMs >= slowMs;
+    if (answer?.digest === refusesCertificate) {
+      // That listener is probably this node's own, and would report a refused client after every probe.
+      if (this.#found === undefined) this.stop();
+    } else if (answer?.digest !== undefined && answer.digest !== unformed) this.#found = answer.digest;
     onVerdict(this.#found !== undefined && this.#found !== digestOf(clusterId()));
   }
 }

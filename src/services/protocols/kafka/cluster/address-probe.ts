@@ -12,13 +12,18 @@ import type { Broker } from '../wire/handler.js';
 /** Only a client of this name gets the cluster's digest, because some clients cannot skip an unknown tag in ApiVersions. */
 export const probeName = 'logboom-probe';
 
+/** The result of a probe if this node demands certificates, and the listener hangs up after it has seen the node's. */
+export const refusesCertificate = 'refused';
+
 const responseBytesMax = 2 ** 20;
+/** The bytes of another protocol hardly repeat this number, and so do not pass for a cluster's name. */
+const correlationId = 0x10_9b_00_07;
 
 /** A client without a token may compare clusters, but does not learn their ids. */
 export const digestOf = (clusterId: string): string => createHash('sha256').update(clusterId).digest('hex');
 
 /**
- * Returns the digest of the cluster that answers, or undefined if none names itself.
+ * Returns the digest of the cluster that answers, `refusesCertificate`, or undefined if none names itself.
  *
  * @param tls the options of this node's listener
  */
@@ -32,7 +37,10 @@ export async function probeCluster(
   if (plainly !== undefined || signal.aborted) return plainly;
   // Another cluster may have another CA, and the probe has nothing to protect.
   const secure = { cert: tls?.cert, key: tls?.key, rejectUnauthorized: false };
-  return ask(connectTls({ host, port, ...secure, ...(isIP(host) === 0 && { servername: host }) }), signal);
+  const socket = connectTls({ host, port, ...secure, ...(isIP(host) === 0 && { servername: host }) });
+  let unanswered: string | undefined;
+  if (tls?.requestCert) socket.once('secureConnect', () => (unanswered = refusesCertificate));
+  return (await ask(socket, signal)) ?? unanswered;
 }
 
 async function ask(socket: Socket, signal: AbortSignal): Promise<string | undefined> {
@@ -41,13 +49,12 @@ async function ask(socket: Socket, signal: AbortSignal): Promise<string | undefi
   socket.on('error', close);
   const chunks = socket[Symbol.asyncIterator]() as AsyncIterator<Buffer, undefined>;
   try {
-    socket.write(
-      requestFrame(apiVersions, { clientSoftwareName: probeName, clientSoftwareVersion: '1' }, { version: 3 }),
-    );
+    const software = { clientSoftwareName: probeName, clientSoftwareVersion: '1' };
+    socket.write(requestFrame(apiVersions, software, { version: 3, correlationId }));
     const { clusterDigest } = await responseOf(apiVersions, 3, chunks);
     if (clusterDigest !== '') return clusterDigest;
     // Kafka and earlier releases name their cluster only here, and only if they need no token.
-    socket.write(requestFrame(metadata, { topics: [] }, { version: 4 }));
+    socket.write(requestFrame(metadata, { topics: [] }, { version: 4, correlationId }));
     const { clusterId } = await responseOf(metadata, 4, chunks);
     return digestOf(clusterId ?? '');
   } catch {
@@ -71,6 +78,7 @@ async function responseOf<Api extends AnyApi>(
     if (value === undefined || frame.length > responseBytesMax) throw new Error('no response of Kafka has come');
     frame = Buffer.concat([frame, value]);
   }
+  if (frame.readInt32BE(sizeBytes) !== correlationId) throw new Error('the response is not of Kafka');
   const body = frame.subarray(2 * sizeBytes);
   return api.response.read(new KafkaReader(body, requestLimits), wireEncodingOf(api, version));
 }
