@@ -200,14 +200,16 @@ test.each([
   { kind: { record: 'm' }, lateMs: 90_000, queryOffsetMs: 0, warnings: 1 },
   { kind: { alert: 'M' }, lateMs: 90_000, queryOffsetMs: 120_000, warnings: 0 },
   { kind: { record: 'm' }, lateMs: 0, queryOffsetMs: 0, warnings: 0 },
+  { kind: { alert: 'M' }, lateMs: 60_000, queryOffsetMs: 0, lastsMs: 300_000, warnings: 0 },
+  { kind: { alert: 'M' }, lateMs: 180_000, queryOffsetMs: 0, lastsMs: 300_000, warnings: 1 },
 ])(
   'a rule warns of lines that arrive after their evaluation: %j',
-  async ({ kind, lateMs, queryOffsetMs, warnings }) => {
+  async ({ kind, lateMs, queryOffsetMs, lastsMs = 60_000, warnings }) => {
     const world = new AlertWorld();
     const lineMs = world.clock.nowMs + 150_000;
     world.append('t', 'line');
     world.seriesAt = (timeMs) =>
-      world.clock.nowMs >= lineMs + lateMs && timeMs >= lineMs && timeMs < lineMs + 60_000 ? [{ app: 'x' }] : [];
+      world.clock.nowMs >= lineMs + lateMs && timeMs >= lineMs && timeMs < lineMs + lastsMs ? [{ app: 'x' }] : [];
     await world.apply([{ ...kind, expr: 'count_over_time({topic="t"}[1m])' }], { intervalMs: 60_000, queryOffsetMs });
     const replay = vi.spyOn(world.queries, 'replay');
     for (let seconds = 0; seconds < 1320; seconds += 10) {
@@ -220,3 +222,18 @@ test.each([
     expect(replay).toHaveBeenCalledTimes(2);
   },
 );
+
+test('a rule does not warn of lines that retention has deleted since', async () => {
+  const world = new AlertWorld();
+  world.append('t', 'line');
+  world.seriesAt = () => (world.shards.get('t')!.firstSeq === 0 ? [{ app: 'x' }] : []);
+  await world.apply([{ alert: 'M', expr: 'count_over_time({topic="t"}[1m])' }], { intervalMs: 60_000 });
+  const replay = vi.spyOn(world.queries, 'replay');
+  for (let seconds = 0; seconds < 1320; seconds += 10) {
+    if (seconds === 300) world.shards.get('t')!.firstSeq = 1;
+    await world.clock.advance(9750);
+    await world.pass(0.25);
+  }
+  expect(replay).toHaveBeenCalledTimes(2);
+  expect((await world.statuses())[0]!.warnings.join()).not.toContain('Raise query_offset');
+});

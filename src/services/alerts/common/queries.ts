@@ -151,6 +151,7 @@ export interface RuleReplay {
   readonly total: number;
   readonly stepsOverLimit: number;
   /** See `RuleResult`. */
+  readonly topics?: readonly string[];
   readonly skipped?: string | undefined;
 }
 

@@ -3,6 +3,7 @@
  * evaluations, and its totals are compared with those that the rule saw.
  */
 import type { TemplateData } from '../common/ports.js';
+import type { Firing } from '../common/queries.js';
 import type { AlertEntries } from '../state/entries.js';
 import type { Rule } from '../state/rule.js';
 import { nowMsOf, readableBy, type TermParts } from './parts.js';
@@ -10,8 +11,8 @@ import { nowMsOf, readableBy, type TermParts } from './parts.js';
 /** An evaluation is repeated once it is this old, and a rule costs one query in this time. */
 const waitMs = 600_000;
 const shownMs = 24 * 3_600_000;
-/** Without an offset, every sample lacks the lines of its last moment, which is worth no warning. */
-const toleratedShare = 0.01;
+/** Without an offset, every sample lacks the lines of its last seconds, which is worth no warning. */
+const toleratedShare = 0.05;
 
 /** Consecutive evaluations of a rule. */
 interface Span {
@@ -59,16 +60,16 @@ export class LateLines {
   async #check(rule: Rule, span: Span): Promise<void> {
     const { queries, environment, signal, stopIfBroken } = this.#parts;
     const { expr, intervalMs: stepMs, queryOffsetMs } = rule;
-    const times = { fromMs: span.fromMs - queryOffsetMs, toMs: span.toMs - queryOffsetMs, stepMs };
-    const request = { ...times, expr, forMs: 0, keepFiringForMs: 0, limit: Infinity };
+    const [fromMs, endMs] = [span.fromMs - queryOffsetMs, span.toMs - queryOffsetMs];
+    // A further step shows whether the series of an alert goes on, if that step is in the past.
+    const toMs = rule.isRecording || stepMs > waitMs ? endMs : endMs + stepMs;
+    const request = { fromMs, toMs, stepMs, expr, forMs: 0, keepFiringForMs: 0, limit: Infinity };
     try {
-      const { firings, total } = await queries.replay(request, { signal, mayRead: readableBy(this.#parts, rule) });
+      const queryCaller = { signal, mayRead: readableBy(this.#parts, rule) };
+      const { firings, total, topics = [] } = await queries.replay(request, queryCaller);
       if (total > firings.length) return;
-      const points = firings.reduce((count, { activeMs, lastMs }) => count + (lastMs - activeMs) / stepMs + 1, 0);
-      const sum = firings.reduce((all, firing) => all + firing.sum, 0);
-      // An alert depends only on whether its series exists.
-      const [before, after] = rule.isRecording ? [span.sum, sum] : [span.points, points];
-      if (!(Math.abs(after - before) > (rule.isRecording ? toleratedShare * Math.abs(after) : 0))) return;
+      if (!(rule.isRecording ? hasOtherSum(span, firings) : hasOtherAlerts(rule, span, firings))) return;
+      if (await this.#isTrimmed(rule, topics, fromMs)) return;
     } catch (error) {
       // The rule's own evaluations report a query that fails.
       return stopIfBroken(error);
@@ -79,6 +80,37 @@ export class LateLines {
     }
     this.#changed.set(rule, span);
   }
+
+  /** Whether retention may have deleted lines that the evaluations from `fromMs` on have seen. */
+  async #isTrimmed({ plan }: Rule, topics: readonly string[], fromMs: number): Promise<boolean> {
+    const { queries, signal } = this.#parts;
+    const readFromMs = fromMs - Math.max(...plan.leaves.map(({ rangeMs, offsetMs }) => rangeMs + offsetMs));
+    for (const topic of new Set([...plan.topics, ...topics])) {
+      if (!(await queries.shardState(topic, signal))?.firstSeq) continue;
+      if (((await queries.oldestMs(topic, signal)) ?? Infinity) > readFromMs) return true;
+    }
+    return false;
+  }
+}
+
+function hasOtherSum(span: Span, firings: readonly Firing[]): boolean {
+  const sum = firings.reduce((all, firing) => all + firing.sum, 0);
+  return Math.abs(sum - span.sum) > toleratedShare * Math.abs(sum);
+}
+
+/**
+ * An alert depends only on whether its series exists. Any line takes a moment to arrive, so a series that lasts may have
+ * been seen one evaluation later, and a single evaluation fires no alert that has `for`.
+ */
+function hasOtherAlerts({ intervalMs, queryOffsetMs, forMs }: Rule, span: Span, firings: readonly Firing[]): boolean {
+  const endMs = span.toMs - queryOffsetMs;
+  let points = 0;
+  let tolerated = Number(forMs > 0);
+  for (const { activeMs, lastMs } of firings) {
+    points += (Math.min(lastMs, endMs) - activeMs) / intervalMs + 1;
+    if (lastMs > activeMs) tolerated += 1;
+  }
+  return Math.abs(points - span.points) > tolerated;
 }
 
 function warningOf({ fromMs, toMs }: Span): string {

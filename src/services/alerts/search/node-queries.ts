@@ -64,8 +64,8 @@ export function nodeQueries(parts: Parts): AlertQueries {
     async replay(request, queryCaller) {
       const { expr, fromMs, toMs, stepMs } = request;
       const range = { startUnixNanos: nanosOf(fromMs), endUnixNanos: nanosOf(toMs), stepMs };
-      const { messages, skipped } = await metricQuery(parts, { query: expr, ...range }, queryCaller);
-      return { ...(await workers.run(replayRule, { messages, request }, [], queryCaller.signal)), skipped };
+      const { messages, ...rest } = await metricQuery(parts, { query: expr, ...range }, queryCaller);
+      return { ...(await workers.run(replayRule, { messages, request }, [], queryCaller.signal)), ...rest };
     },
     async samples(text, { fromMs, toMs }, queryCaller) {
       // A range aggregation includes its end and excludes its start.
