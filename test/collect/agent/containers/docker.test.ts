@@ -303,7 +303,8 @@ describe('while the agent is down', () => {
     const app = engine.run('app');
     appendFileSync(app.log, dockerLine('one\n'));
     const pipeline = await pipelineTo('all');
-    const notedMs = (): number => Number(String(agent.registry.checkpoints.get('containers:docker')?.checkpoint.get('t')));
+    const notedMs = (): number =>
+      Number(String(agent.registry.checkpoints.get('containers:docker')?.checkpoint.get('t')));
     await agent.start(pipeline);
     await expect.poll(agent.texts).toEqual(['one']);
     await agent.registry.idle();
