@@ -106,7 +106,7 @@ export const invariants = {
     "An append's time is the later of the leader's time and the stream's last append time. No record's time exceeds that of a later time reset.",
   'term-never-regresses': "A replica's term never decreases.",
   'topics-are-whole':
-    'Every shard that a topic counts exists and has its acknowledged records. The count never decreases. A new topic never inherits a shard of a deleted one. A deleted topic cannot be read until its recovery has put all records back.',
+    'Every shard that a topic counts exists and has its acknowledged records. The count is at least what its creator asked for, and never decreases. A new topic never inherits a shard of a deleted one. A deleted topic cannot be read until its recovery has put all records back.',
   'keyed-topics-do-not-grow':
     'After a keyed append was acknowledged, an automatic topic gets no further shard unasked.',
   'lines-are-stored-once':

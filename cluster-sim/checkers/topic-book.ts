@@ -11,6 +11,9 @@ export interface TopicFloors {
   readonly deleted: ReadonlySet<number>;
 }
 
+/** A creator gives its topic this limit for each shard that it asks for, so that any reader can tell the number. No run reaches it. */
+export const bytesPerAskedShard = 2 ** 32;
+
 export class TopicBook {
   readonly #verdict: Verdict;
   /** By topic: the epochs of its shards, by index. */
@@ -40,12 +43,14 @@ export class TopicBook {
     this.#deleted.add(topic);
   }
 
-  saw({ shardCount, shards }: TopicInfo, before: TopicFloors): void {
+  saw({ shardCount, shards, retentionBytes }: TopicInfo, before: TopicFloors): void {
     const topic = shards[0]?.epoch ?? 0;
     const known = this.#shards.get(topic) ?? [];
     const floor = before.shardCounts.get(topic) ?? 1;
     this.require(!before.deleted.has(topic), () => `topic ${topic} is there after it was deleted`);
     this.require(shards.length === shardCount, () => `it counts ${shardCount} shards and has ${shards.length}`);
+    const asked = retentionBytes / bytesPerAskedShard;
+    this.require(shardCount >= asked, () => `it is seen with ${shardCount} shards, and was created with ${asked}`);
     this.require(shardCount >= floor, () => `it has shrunk from ${floor} shards to ${shardCount}`);
     for (const [index, { name, epoch, nextSeq }] of shards.entries()) {
       const stored = before.nextSeqs.get(epoch) ?? 0;

@@ -2,7 +2,8 @@
 import { isLogboomError, type Reason } from '../../src/lib/base/errors.js';
 import { shardName } from '../../src/lib/base/shards.js';
 import { isClientError, type TopicInfo, type UpdateTopicOptions } from '../../src/client/index.js';
-import type { TopicBook } from '../checkers/topic-book.js';
+import { bytesPerAskedShard, type TopicBook } from '../checkers/topic-book.js';
+import { ledStream } from '../led-stream.js';
 import { Application, type ApplicationParts, type ApplicationStream } from './applications.js';
 
 /** Its records are in the topic book, and not in the books of streams. */
@@ -61,13 +62,12 @@ export class TopicKeeper extends TopicApplication {
     await this.sleep(random.exponential(1500));
     if (!this.isRunning) return;
     const shards = random.integer(1, shardsMax);
-    const topic = await this.checked(() =>
-      random.chance(0.5)
-        ? topics.get(name)
-        : topics.create(name, { shards, indexDisabled: shards % 2 === 0, ifNotExists: true }),
-    );
     // Some stop halfway, as a process does that is killed.
     const deadlineMs = random.chance(0.3) ? random.integer(5, 200) : undefined;
+    const config = { indexDisabled: shards % 2 === 0, retentionBytes: shards * bytesPerAskedShard };
+    const topic = await this.checked(() =>
+      random.chance(0.5) ? topics.get(name) : topics.create(name, { ...config, shards, ifNotExists: true, deadlineMs }),
+    );
     const step = random.pick(['append', 'append', 'grow', 'configure', 'delete'] as const);
     if (step === 'append') return this.#append(topic);
     if (step === 'delete') return this.delete(topic, deadlineMs);
@@ -86,7 +86,7 @@ export class TopicKeeper extends TopicApplication {
   }
 }
 
-/** After the faults and the other applications: the same commands, once more, finish whatever was left. */
+/** After the faults and the other applications: the cluster finishes whatever was left, and all changes work. */
 export class ClosingTopicKeeper extends TopicApplication {
   #isDone = false;
 
@@ -96,6 +96,7 @@ export class ClosingTopicKeeper extends TopicApplication {
 
   protected async work(): Promise<void> {
     const { topics, streams } = this.client;
+    while (this.#isUnfinished()) await this.sleep(200);
     await this.checked(() => topics.create(name, { shards: 2, ifNotExists: true }));
     await this.checked(() => topics.update(name, { indexDisabled: true, time: 'auto', timeZone: '' }));
     const retentionAgeMs = 100 * yearMs;
@@ -116,5 +117,12 @@ export class ClosingTopicKeeper extends TopicApplication {
       this.book.require((left?.nextSeq ?? 0) === 0, () => `${left?.name} has records after its topic was deleted`);
     }
     this.#isDone = true;
+  }
+
+  /** No call shows a growth that is left, so this looks at the leader's state. */
+  #isUnfinished(): boolean {
+    const first = ledStream(this.cluster, name);
+    const { isDeleting = false, shardCount = 1 } = first?.sharding ?? {};
+    return isDeleting || shardCount < (first?.askedShards ?? 1);
   }
 }

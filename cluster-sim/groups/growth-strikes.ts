@@ -1,8 +1,6 @@
 /** Kills a leader between the plan of a growth and its count, which random timing rarely hits. */
-import { isLogboomError } from '../../src/lib/base/errors.js';
-import { asPartitionId } from '../../src/lib/base/ids.js';
 import { shardName } from '../../src/lib/base/shards.js';
-import type { Sharding } from '../../src/core/streams/index.js';
+import { ledStream } from '../led-stream.js';
 import type { Cluster } from '../nodes/cluster.js';
 import { partitionOfStream } from '../stream-places.js';
 import { topicName } from './group-books.js';
@@ -12,7 +10,7 @@ const lookEveryMs = 10;
 export async function strikeGrowth(cluster: Cluster): Promise<void> {
   const random = cluster.random('strikes at a growth');
   while (cluster.faultsOn) {
-    const { shardCount = 0, plannedShards = 0 } = shardingOf(cluster) ?? {};
+    const { shardCount = 0, plannedShards = 0 } = ledStream(cluster, topicName)?.sharding ?? {};
     if (plannedShards > shardCount) {
       const shard = shardName(topicName, random.pick([0, plannedShards - 1]));
       const leader = cluster.leaderOf(partitionOfStream(shard, cluster.plan.partitions));
@@ -21,17 +19,5 @@ export async function strikeGrowth(cluster: Cluster): Promise<void> {
       return leader.crash(random.pick(['process', 'power'] as const), random.between(50, 2000));
     }
     await cluster.world.sleep(lookEveryMs);
-  }
-}
-
-function shardingOf(cluster: Cluster): Sharding | undefined {
-  const partitionId = asPartitionId(partitionOfStream(topicName, cluster.plan.partitions));
-  try {
-    const replica = cluster.leaderOf(partitionId)?.memberProgram?.member?.partitions.replicaOf(partitionId);
-    return replica?.machine.streamByName(topicName)?.sharding;
-  } catch (error) {
-    // The replica has stopped, or its store is being reopened.
-    if (!isLogboomError(error)) throw error;
-    return undefined;
   }
 }

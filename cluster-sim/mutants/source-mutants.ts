@@ -259,6 +259,10 @@ export const sourceMutants = {
       ),
     ],
   },
+  'topic-shown-before-it-is-whole': {
+    description: 'a new topic counts its first shard at once',
+    patches: [replace('src/server/api/topics/topic-changes.ts', 'this.#isAtSixthLevel ? 0 : 1', '1')],
+  },
   'retention-switches-the-index-on': {
     description: 'an update that says nothing of the search index switches it on',
     patches: [

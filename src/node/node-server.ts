@@ -34,6 +34,7 @@ import {
   PassSharing,
   serveAgentFindings,
   ShareRetention,
+  TopicFinisher,
   TopicGrowth,
   settingsFindings,
 } from '../server/api/for-node.js';
@@ -312,8 +313,9 @@ export class NodeServer {
     const { consumedTopics, kafkaTopics, groupTopics } = this.groups;
     const { partitions } = member;
     const topicParts = { ...common, ...services, ...cluster.access, partitions, consumedTopics };
-    const emptyTopics = this.#run(new EmptyTopics(topicParts));
-    this.#topicGrowth = this.#run(new TopicGrowth({ ...topicParts, kafkaTopics, groupTopics, shardSync: emptyTopics }));
+    this.#run(new TopicFinisher(topicParts));
+    this.#run(new EmptyTopics(topicParts));
+    this.#topicGrowth = this.#run(new TopicGrowth({ ...topicParts, kafkaTopics, groupTopics }));
     this.#shareRetention = this.#run(
       new ShareRetention({
         ...common,

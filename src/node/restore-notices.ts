@@ -81,7 +81,9 @@ function orphanedShards({ streams }: RestoredState): RestoreNotice[] {
     if (index === 0 || recordsIn(shard) === 0) return [];
     const { shardCount = 1, plannedShards = 1, isDeleting = false } = first?.sharding ?? {};
     const isOwn = first !== undefined && topicIdsOf(first).includes(shard.sharding?.topicId ?? 0);
-    if (isOwn && index < (isDeleting ? plannedShards : shardCount)) return [];
+    // The cluster finishes a deletion, a creation and a growth that somebody has asked for.
+    const expected = isDeleting || shardCount === 0 ? plannedShards : Math.max(shardCount, first?.askedShards ?? 0);
+    if (isOwn && index < expected) return [];
     const has = `shard ${shard.name} has ${plural(recordsIn(shard), 'record')}`;
     const notice = { code: 'SHARD_ORPHANED', subject: shard.name } as const;
     const discard = `\`logboom stream delete '${shard.name}'\` discards them`;

@@ -229,7 +229,8 @@ export function requireLocalLimitsStored(info: LocalLimits & { readonly name: st
 
 export function infoOf(stream: Stream | undefined): StreamInfo {
   if (!stream) throw new ClientError('PROTOCOL', 'an answer without the stream');
-  const { config, createdUnixMs, lastAppendUnixMs, shardCount, deleting: _deleting, remoteBytes, ...same } = stream;
+  const { config, createdUnixMs, lastAppendUnixMs, shardCount, remoteBytes, ...rest } = stream;
+  const { deleting: _deleting, topicUid: _topicUid, ...same } = rest;
   return {
     ...same,
     // Servers that do not seal send neither size.

@@ -50,6 +50,7 @@ import { logicalViewOf, sealedSummaryOf } from './state/logical-view.js';
 import { ProducerTable } from './state/producer-table.js';
 import { SegmentTable, type PublishedSegments, type SegmentTableSizes } from './state/segment-table.js';
 import { StreamTable } from './state/stream-table.js';
+import { isCreating } from './common/creation.js';
 import { isRecovering } from './common/recovery.js';
 import type { StreamsResult, StreamView } from './common/types.js';
 
@@ -175,10 +176,13 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     return sealedSummaryOf(this.#segments, sinceLsn);
   }
 
-  /** A stream that is being recovered is not found, because a reader would take the records that it still lacks for deleted. */
+  /**
+   * A stream that is being recovered is not found, because a reader would take the records that it still lacks for deleted. Nor is
+   * a topic that is being created, because a writer would choose among too few shards.
+   */
   streamByName(name: string): StreamView | undefined {
     const stream = this.#streams.byName(name);
-    return stream !== undefined && isRecovering(stream) ? undefined : stream;
+    return stream !== undefined && (isRecovering(stream) || isCreating(stream)) ? undefined : stream;
   }
 
   ownerOfName(name: string): StreamView | undefined {

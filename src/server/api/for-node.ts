@@ -11,5 +11,6 @@ export { makeServices, makeSharedServices, type ClusterAccess, type Services, ty
 export { editsOf } from './streams/system-stream.js';
 export { EmptyTopics } from './topics/empty-topics.js';
 export { ShareRetention } from './topics/share-retention.js';
+export { TopicFinisher } from './topics/topic-finisher.js';
 export { TopicGrowth } from './topics/topic-growth.js';
 export { settingsFindings } from './diagnosis/settings-findings.js';

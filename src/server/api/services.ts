@@ -60,6 +60,7 @@ import { ReadAudit } from './topics/read-audit.js';
 import { ReleasedLeader } from './topics/released-leader.js';
 import { defaultLoadRule, ShardLoad, type LoadRule } from './topics/shard-load.js';
 import { ShardReaders } from './topics/shard-readers.js';
+import { ShardSteps } from './topics/shard-steps.js';
 import { ShardSync } from './topics/shard-sync.js';
 import { TopicCatalog } from './topics/topic-catalog.js';
 import { TopicChanges } from './topics/topic-changes.js';
@@ -155,6 +156,7 @@ interface TopicServices {
   readonly newTopics: NewTopics;
   readonly localLimits: LocalLimitPolicy;
   readonly shards: ShardSync;
+  readonly shardSteps: ShardSteps;
   readonly releasedLeader: ReleasedLeader;
 }
 
@@ -325,16 +327,18 @@ function streamServices(parts: ServicesParts, shared: SharedServices, masks: Dir
 }
 
 function topicServices(parts: ServicesParts, shared: SharedServices, local: StreamServices): TopicServices {
-  const { forwarding, readBudget } = shared;
-  const { streams, listStreams } = local;
+  const { forwarding, readBudget, router } = shared;
+  const { streams, listStreams, featureLevel } = local;
   const { clock, crc32 } = parts.environment;
   const shards = new ShardSync(streams, forwarding, parts.environment.logger);
+  const shardSteps = new ShardSteps({ ...parts.cluster, environment: parts.environment, router, streams, shards });
   const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32 });
-  const localLimits = new LocalLimitPolicy(parts.cluster.settings, local.featureLevel);
-  const changes = new TopicChanges({ streams, shards, catalog, forwarding, localLimits });
+  const localLimits = new LocalLimitPolicy(parts.cluster.settings, featureLevel);
+  const changes = new TopicChanges({ streams, shards, shardSteps, featureLevel, catalog, forwarding, localLimits });
   return {
     localLimits,
     shards,
+    shardSteps,
     releasedLeader: new ReleasedLeader(streams, forwarding),
     topicCatalog: catalog,
     topicChanges: changes,

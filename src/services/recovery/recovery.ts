@@ -2,7 +2,7 @@
 import { isRecovering, validateTopicName } from '../../core/streams/index.js';
 import { withAnySignal } from '../../lib/async/abort.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
-import { invalidField, LogboomError } from '../../lib/base/errors.js';
+import { invalidField, isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { LruCache } from '../../lib/base/lru-cache.js';
 import { fifthFeatureLevel, requireFeatureLevel, sixthFeatureLevel } from '../../lib/base/feature-level.js';
 import { sleep } from '../../lib/base/ports/clock.js';
@@ -176,12 +176,19 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
     const call = { authorization, signal };
     const hasFirst = streams.some(({ shard }) => shard === 0);
     const { live } = await this.#steps.inspect({ stream: name }, signal);
-    if (live?.isDeleting === true) await api.call('DeleteTopic', { name, expectedEpoch: live.epoch }, call);
+    if (live?.isDeleting === true) {
+      await api.call('DeleteTopic', { name, expectedEpoch: live.epoch }, call).catch((error: unknown) => {
+        // The cluster may have finished the deletion meanwhile.
+        if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+      });
+    }
     if (live === undefined || live.isDeleting) {
       if (!hasFirst) await api.call('CreateTopic', { name, config, shards, ifNotExists: true }, call);
       return config;
     }
     if (isRecovering(live)) return config;
+    // A topic that counts no shard is being created.
+    if (live.shardCount === 0) await api.call('EnsureTopic', { name }, call);
     const { stream } = await api.call('GetStream', { name }, call);
     if ((stream?.shardCount ?? 0) < shards) await api.call('UpdateTopic', { name, shards }, call);
     return hasFirst && live.isAutomatic ? config : stream?.config;

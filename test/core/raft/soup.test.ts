@@ -41,6 +41,7 @@ const uncaught = [
   'other-content-is-a-repeat',
   'position-before-producer',
   'shards-counted-before-they-exist',
+  'topic-shown-before-it-is-whole',
   'retention-switches-the-index-on',
   'lost-lease-commits',
   'old-commit-moves-the-checkpoint',

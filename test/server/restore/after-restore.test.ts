@@ -1,14 +1,14 @@
 /** Partitions go back to different moments. Each test loses a node, and looks at what the restore says and the new node does. */
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
-import { ShardSync } from '../../../src/server/api/topics/shard-sync.js';
 import { runHere } from '../../cli/command-runner.js';
 import { appendLines, definitionIn, linesIn } from '../../services/export/support.js';
 import { append, callsOf, checkpointsOf, commitAlone, type Call } from '../../services/groups/support.js';
 import { eventually } from '../../support/patience.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
+import { failSyncs, leaveChangesUnfinished } from '../../support/topic-changes.js';
 
 interface Notice {
   readonly code: string;
@@ -139,11 +139,12 @@ test('the partition of the groups is the older one: shards, held records and exp
 
 /** Leaves the topic marked, with all of its shards. */
 async function beginDeletion(call: Call, name: string): Promise<void> {
-  const sync = vi.spyOn(ShardSync.prototype, 'sync').mockRejectedValue(new LogboomError('NOT_LEADER', 'no leader'));
+  leaveChangesUnfinished();
+  const mend = failSyncs(new LogboomError('NOT_LEADER', 'no leader'));
   try {
     await expect(call('DeleteTopic', { name })).rejects.toMatchObject({ reason: 'TOPIC_CHANGE_INTERRUPTED' });
   } finally {
-    sync.mockRestore();
+    mend();
   }
 }
 

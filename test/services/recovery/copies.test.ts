@@ -7,7 +7,6 @@ import { PartitionArchive } from '../../../src/core/snapshot/index.js';
 import { ByteBuffer } from '../../../src/lib/base/byte-buffer.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { RecordSetWriter, writeAttributes } from '../../../src/lib/records/writer.js';
-import { ShardSync } from '../../../src/server/api/topics/shard-sync.js';
 import { SnapshotShard } from '../../../src/services/recovery/snapshot-shard.js';
 import { runHere } from '../../cli/command-runner.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
@@ -24,6 +23,7 @@ import {
   write,
   type Site,
 } from './site.js';
+import { failSyncs, leaveChangesUnfinished } from '../../support/topic-changes.js';
 
 /** Release 0.5.0 asks for no recovery in place, and its programs go on getting copies. */
 async function start(...options: Parameters<typeof startSite>): Promise<Site> {
@@ -312,10 +312,10 @@ test('a topic returns from an interrupted deletion, and names the erasure that h
   await write(client, 'a');
   await write(client, 'X', 'web#1');
   const beforeMs = await snapshot();
-  const sync = vi.spyOn(ShardSync.prototype, 'sync').mockRejectedValue(new LogboomError('INVALID_ARGUMENT', 'cut'));
-  onTestFinished(() => sync.mockRestore());
+  leaveChangesUnfinished();
+  const mend = failSyncs(new LogboomError('INVALID_ARGUMENT', 'cut'));
   await expect(client.topics.delete('web')).rejects.toThrow('is not finished');
-  sync.mockRestore();
+  mend();
   await expect(client.erasures.purge(['web'])).rejects.toThrow('finish it with `logboom topic delete web`');
   await client.topics.create('other');
   const { id, records } = await client.erasures.erase('{} |= "X"');

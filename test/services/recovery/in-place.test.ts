@@ -3,10 +3,10 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { snapshotStreamOf } from '../../../src/client/state/snapshot-store.js';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
-import { ShardSync } from '../../../src/server/api/topics/shard-sync.js';
 import { ErasureCoordinator } from '../../../src/services/erasure/removal/coordinator.js';
 import { runHere } from '../../cli/command-runner.js';
 import { erasuresEnd, moment, recordsOf, sealed, sealsPairs, startSite, write, type Site } from './site.js';
+import { failSyncs, leaveChangesUnfinished } from '../../support/topic-changes.js';
 
 /** Shows each record at its seq: `-` is a deleted one, `?` a lost one and `_` an erased one. */
 async function seqsOf(client: LogboomClient, stream = 'web'): Promise<string> {
@@ -208,10 +208,10 @@ test('an interrupted deletion is finished first, and an interrupted recovery can
   await write(client, 'a', 'web#1');
   const beforeMs = await snapshot();
   await client.topics.update('web', { protected: false });
-  const sync = vi.spyOn(ShardSync.prototype, 'sync').mockRejectedValue(new LogboomError('INVALID_ARGUMENT', 'cut'));
-  onTestFinished(() => sync.mockRestore());
+  leaveChangesUnfinished();
+  const mend = failSyncs(new LogboomError('INVALID_ARGUMENT', 'cut'));
   await expect(client.topics.delete('web')).rejects.toThrow('is not finished');
-  sync.mockRestore();
+  mend();
   await interrupt(site, beforeMs);
   await expect(client.erasures.purge(['web'])).rejects.toThrow('logboom topic delete web');
   await client.topics.delete('web');

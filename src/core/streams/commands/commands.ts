@@ -19,6 +19,8 @@ export interface CreateStreamCommand {
   readonly streamsMax: number;
   /** A sender has named a missing topic. The field needs feature level 4. */
   readonly isAutomatic?: true;
+  /** The stream keeps `epoch` as the uid of its topic. The field needs feature level 6. */
+  readonly hasUid?: true;
 }
 
 /** An undefined field keeps its value, and 0, false or an empty text removes the setting. */
@@ -53,6 +55,8 @@ export interface UpdateShardCommand extends ConfigChange {
   /** The update applies only if the stream has this revision. 0 means that the stream must have no sharding. */
   readonly expectedRevision: number;
   readonly sharding: Sharding;
+  /** Undefined keeps the stored number. The field needs feature level 6. */
+  readonly askedShards?: number | undefined;
 }
 
 /** Plans or counts the shards that a busy topic gets unasked. The topic stays automatic. */

@@ -102,6 +102,7 @@ function newStream(command: Creation, sharding: Sharding | undefined, { lsn, tim
     forks: [],
     sharding,
     isAutomatic: command.isAutomatic,
+    topicUid: command.hasUid && command.epoch,
   };
 }
 

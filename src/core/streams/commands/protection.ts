@@ -5,6 +5,7 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import { shortensRetention } from '../../../lib/base/topic-settings.js';
+import { isCreating } from '../common/creation.js';
 import { isRecovering } from '../common/recovery.js';
 import type { RefusedResult, StreamView } from '../common/types.js';
 import { refused } from './apply-context.js';
@@ -36,11 +37,11 @@ export function protectionError(stream: string, change: RefusedChange): LogboomE
 
 /** The protection before the command counts, so one command cannot both lift it and shorten the retention. */
 export function refusedByProtection(
-  stream: Pick<StreamView, 'name' | 'config' | 'recovery'>,
+  stream: Pick<StreamView, 'name' | 'config' | 'recovery' | 'sharding'>,
   command: UpdateStreamCommand | UpdateShardCommand,
 ): RefusedResult | undefined {
   const { name, config } = stream;
-  if (!config.protected || isRecovering(stream)) return undefined;
+  if (!config.protected || isRecovering(stream) || isCreating(stream)) return undefined;
   if (command.type === 'update-shard') {
     // A further shard copies what the first shard has accepted. It may have missed the lifting, and must still catch up.
     if (shardIndexOf(name) > 0) return undefined;

@@ -63,6 +63,7 @@ export function applyRecoverStream(command: RecoverStreamCommand, context: Apply
     timeResets,
     erasures: noErasures,
     sharding: (existing ?? old).sharding,
+    askedShards: existing?.askedShards,
     recovery: { belowSeq: old.nextSeq, beganMs: timeMs, manifest },
   };
   streams.add(state);

@@ -1,5 +1,5 @@
 /** Helpers for the stream configuration in the commands that create and update streams and shards. */
-import { fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
+import { fourthFeatureLevel, requireFeatureLevel, sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import {
   mapSettings,
@@ -30,6 +30,7 @@ type GroupedField = Exclude<keyof LaterConfigFields, 'protected' | 'keepAll'>;
 /**
  * The optional fields of a header, in their stored order, each with the first setting of its group. A group is written whole, and
  * needs the feature level of that setting. The mark of an automatic creation follows them, then the protection, and then `keepAll`.
+ * The last field is `hasUid` in a creation, and `askedShards` in an update.
  */
 const groupOfField: Readonly<Record<GroupedField, TopicSettingName>> = {
   indexDisabled: 'indexDisabled',
@@ -53,6 +54,11 @@ export function encodeOptionalConfig(command: StreamsCommand, level: number): re
   const change = 'config' in command ? changedConfig(command.config, {}) : command;
   const grouped = optionalFields.map((field) => change[field] ?? null);
   const isAutomatic = 'config' in command && command.isAutomatic === true;
+  const last = 'config' in command ? command.hasUid : 'askedShards' in command ? command.askedShards : undefined;
+  if (last !== undefined) {
+    requireFeatureLevel("a topic's uid and asked shards", sixthFeatureLevel, level);
+    return [...grouped, isAutomatic, change.protected ?? null, change.keepAll ?? null, last];
+  }
   if (change.keepAll !== undefined) {
     requireSettingLevel('keepAll', level);
     return [...grouped, isAutomatic, change.protected ?? null, change.keepAll];
@@ -85,8 +91,12 @@ export function withOptionalConfig(command: StreamsCommand, header: HeaderReader
   const grouped = { indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit, rateShares };
   const isAutomatic = !header.isAtEnd && header.boolean();
   const isProtected = header.isAtEnd ? undefined : header.optionalBoolean();
-  const keepAll = header.isAtEnd ? undefined : header.boolean();
+  const keepAll = header.isAtEnd ? undefined : header.optionalBoolean();
   const change: LaterConfigFields = { ...grouped, protected: isProtected, keepAll };
+  if (command.type === 'update-shard' && !header.isAtEnd)
+    return { ...command, ...change, askedShards: header.integer() };
   if (!('config' in command)) return { ...command, ...change };
-  return { ...command, config: changedConfig(command.config, change), ...(isAutomatic && { isAutomatic }) };
+  const hasUid = !header.isAtEnd && header.boolean();
+  const marks = { ...(isAutomatic && { isAutomatic }), ...(hasUid && { hasUid }) };
+  return { ...command, config: changedConfig(command.config, change), ...marks };
 }

@@ -27,7 +27,7 @@ export interface Sharding {
   readonly topicId: number;
   /** On the first shard, counts the changes from 1. Any other shard has the revision that it was last synced with. */
   readonly revision: number;
-  /** The number of shards that exist and may be used. It never decreases, and is 0 except on the first shard. */
+  /** The number of shards that exist and may be used. It never decreases, and is 0 on a further shard and while the topic is created. */
   readonly shardCount: number;
   /** The number of shards that may exist, at least `shardCount`. It never decreases, and is 0 except on the first shard. */
   readonly plannedShards: number;
@@ -84,6 +84,10 @@ export interface StreamView extends StreamWithResets {
   /** A writer that may choose shards by keys has appended. Only the shards of topics that could grow by themselves get this flag. */
   readonly isKeyed?: true | undefined;
   readonly recovery?: StreamRecovery | undefined;
+  /** The epoch with which a first shard was created, from feature level 6 on. Unlike the epoch, it outlasts restores. */
+  readonly topicUid?: number | undefined;
+  /** The number of shards that the last caller has asked for. The cluster grows the topic to it, also without that caller. */
+  readonly askedShards?: number | undefined;
 }
 
 /** The descriptor of a file that holds a range of a stream's batches in place of the store. */

@@ -32,6 +32,11 @@ const keyedVersion = 10;
 const keepAllVersion = 11;
 /** The layout for a stream that has got deleted records back; since feature level 6. It is version 11, then the recovery. */
 const recoveredVersion = 12;
+/**
+ * The layout for a first shard with a uid or asked shards; since feature level 6. It is version 11, then a flag that says whether
+ * the recovery follows, then these two numbers.
+ */
+const identifiedVersion = 13;
 /** The layout for a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
 const checkpointedVersion = 2;
 const withProducer = 1;
@@ -217,6 +222,8 @@ export interface StreamValue {
   readonly isClosed?: true | undefined;
   readonly isKeyed?: true | undefined;
   readonly recovery?: StreamRecovery | undefined;
+  readonly topicUid?: number | undefined;
+  readonly askedShards?: number | undefined;
 }
 
 /** The first version of the layout that stores each setting. */
@@ -234,7 +241,9 @@ const versionOfSetting: Readonly<Record<TopicSettingName, number>> = {
 };
 
 /** Returns the oldest version that can hold the value. */
-function layoutOf({ config, sharding, forks, isAutomatic, isClosed, isKeyed, recovery }: StreamValue): number {
+function layoutOf(value: StreamValue): number {
+  const { config, sharding, forks, isAutomatic, isClosed, isKeyed, recovery } = value;
+  if (value.topicUid || value.askedShards) return identifiedVersion;
   if (recovery !== undefined) return recoveredVersion;
   let layout = sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
   if (isAutomatic || isClosed) layout = flaggedVersion;
@@ -259,9 +268,11 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   if (layout >= protectedVersion) flags.push(value.config.protected);
   if (layout >= keyedVersion) flags.push(value.isKeyed);
   if (layout >= keepAllVersion) flags.push(value.config.keepAll);
+  if (layout >= identifiedVersion) flags.push(recovery !== undefined);
   const manifest = encodeUtf8(recovery?.manifest ?? '');
   const recoveryBytes = recovery === undefined ? 0 : 16 + textBytes(manifest);
-  const writer = new LayoutWriter(layout, length + flags.length + recoveryBytes)
+  const topicBytes = layout >= identifiedVersion ? 12 : 0;
+  const writer = new LayoutWriter(layout, length + flags.length + recoveryBytes + topicBytes)
     .uint64(value.epoch)
     .uint64(value.createdMs)
     .uint64(value.config.retentionAgeMs)
@@ -286,6 +297,7 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   for (const limit of limits) writer.uint64(limit);
   for (const flag of flags) writer.uint8(Number(flag === true));
   if (recovery !== undefined) writer.uint64(recovery.belowSeq).uint64(recovery.beganMs).text(manifest);
+  if (layout >= identifiedVersion) writer.uint64(value.topicUid ?? 0).uint32(value.askedShards ?? 0);
   return writer.finish();
 }
 
@@ -297,7 +309,7 @@ function limitsOf(config: StreamConfig, layout: number): number[] {
 
 export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const stored = bytes[0] ?? version;
-  const layout = stored > version && stored <= recoveredVersion ? stored : version;
+  const layout = stored > version && stored <= identifiedVersion ? stored : version;
   const reader = new LayoutReader('stream', bytes, layout);
   const value = {
     epoch: reader.uint64(),
@@ -328,7 +340,9 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const protection = layout >= protectedVersion && decodeFlag(reader) && { protected: true };
   const keyed = layout >= keyedVersion && decodeFlag(reader) && { isKeyed: true as const };
   const keeping = layout >= keepAllVersion && decodeFlag(reader) && { keepAll: true };
-  const recovered = layout >= recoveredVersion && { recovery: decodeRecovery(reader) };
+  const hasRecovery = layout >= identifiedVersion ? decodeFlag(reader) : layout === recoveredVersion;
+  const recovered = hasRecovery && { recovery: decodeRecovery(reader) };
+  const [topicUid, askedShards] = layout >= identifiedVersion ? [reader.uint64(), reader.uint32()] : [0, 0];
   reader.end();
   return {
     ...value,
@@ -338,6 +352,8 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
     ...flags,
     ...keyed,
     ...recovered,
+    ...(topicUid > 0 && { topicUid }),
+    ...(askedShards > 0 && { askedShards }),
   };
 }
 

@@ -7,6 +7,7 @@ import { asSeq } from '../../../lib/base/ids.js';
 import { stateStreamOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { StateTransaction } from '../../../lib/base/state-machine.js';
 import { forkSeqOf } from '../common/fork.js';
+import { isCreating } from '../common/creation.js';
 import { isRecovering } from '../common/recovery.js';
 import { encodeStreamValue, type StreamValue } from '../format/index-values.js';
 import { streamKey } from '../format/keys.js';
@@ -186,19 +187,22 @@ export function viewOf(state: StreamState): StreamView {
     isClosed: state.isClosed,
     isKeyed: state.isKeyed,
     recovery: state.recovery,
+    topicUid: state.topicUid,
+    askedShards: state.askedShards,
   };
 }
 
 /** Looks up published streams. The state machine implements it. */
 export interface StreamLookup {
   streamByName(name: string): StreamView | undefined;
-  /** This method also finds a stream that is being recovered. */
+  /** This method also finds a stream that is being created or recovered. */
   ownerOfName?(name: string): StreamView | undefined;
   streamById(id: number): StreamView | undefined;
 }
 
-/** Returns whether the stream holds its name, and yet cannot be used: it is being recovered, or its topic is being deleted. */
-export const isHidden = (stream: StreamView): boolean => stream.sharding?.isDeleting === true || isRecovering(stream);
+/** Returns whether the stream holds its name, and yet cannot be used: its topic is being created, deleted or recovered. */
+export const isHidden = (stream: StreamView): boolean =>
+  stream.sharding?.isDeleting === true || isCreating(stream) || isRecovering(stream);
 
 export function recoveryUnderWay(stream: string): string {
   const topic = topicOfStream(stream);
@@ -209,9 +213,16 @@ export function recoveryUnderWay(stream: string): string {
 }
 
 /** Returns the error for a stream for which `isHidden`. */
-export function hiddenError({ name, epoch, sharding }: StreamView): LogboomError {
+export function hiddenError(stream: StreamView): LogboomError {
+  const { name, epoch, sharding } = stream;
+  if (isCreating(stream) && !sharding?.isDeleting) {
+    const message =
+      `Topic ${JSON.stringify(name)} is being created, and appears when it has all its ${sharding?.plannedShards} shards. ` +
+      `If it does not, \`logboom topic create ${name} --if-not-exists\` shows why.`;
+    return new LogboomError('STREAM_NOT_FOUND', message, { facts: { stream: name, creating_epoch: epoch } });
+  }
   const message = sharding?.isDeleting
-    ? `Topic ${JSON.stringify(name)} is being deleted. If that was interrupted, \`logboom topic delete ${name}\` finishes it.`
+    ? `Topic ${JSON.stringify(name)} is being deleted. \`logboom topic delete ${name}\` waits for that, or shows what holds it up.`
     : recoveryUnderWay(name);
   return new LogboomError('STREAM_NOT_FOUND', message, { facts: { stream: name, deleting_epoch: epoch } });
 }

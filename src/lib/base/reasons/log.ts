@@ -73,7 +73,7 @@ export const logReasons = {
   TOPIC_CHANGE_INTERRUPTED: {
     status: GrpcStatus.unavailable,
     retryable: true,
-    explanation: 'A topic change was applied to only some of its shards. Send the same request again to finish it.',
+    explanation: 'A topic change has reached only some of its shards so far. Send the same request again to finish it.',
   },
   TOPIC_SHARD_MISSING: {
     status: GrpcStatus.failedPrecondition,

@@ -68,6 +68,11 @@ export class StaleView {
     return this.replica(this.#parts.router.partitionOf(name))?.machine.streamByName(name);
   }
 
+  /** Unlike `stream`, this method counts a hidden stream too. */
+  isTaken(name: string): boolean {
+    return this.replica(this.#parts.router.partitionOf(name))?.machine.ownerOfName(name) !== undefined;
+  }
+
   hasReplicaOf(stream: string): boolean {
     return this.replica(this.#parts.router.partitionOf(stream)) !== undefined;
   }

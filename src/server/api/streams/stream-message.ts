@@ -37,6 +37,7 @@ export function streamMessage(stream: StreamView, replica: StreamsReplica, tiers
     deleting: isHidden(stream),
     ...(isRecovering(stream) && { recovering: true }),
     ...(recoveredSeq !== undefined && { recoveredSeq }),
+    ...(stream.topicUid !== undefined && { topicUid: stream.topicUid }),
     ...(stream.erasures.lastLsn > 0 && { erasedLsn: stream.erasures.lastLsn }),
   };
 }

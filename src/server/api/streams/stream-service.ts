@@ -12,6 +12,7 @@ import {
   asksForUnlisted,
   isSystemStream,
   isUnlisted,
+  shardIndexOf,
   topicOfStream,
   unlistedTopics,
 } from '../../../lib/base/shards.js';
@@ -28,6 +29,7 @@ import {
   getProducer,
   hiddenError,
   historyReader,
+  isCreating,
   isSameConfig,
   protectionError,
   requireEpoch,
@@ -102,6 +104,8 @@ export class StreamMethods {
     const creation = { name, config, fencingToken, ifNotExists: ifNotExists || comparesHere };
     const { stream, created } = await this.#create(name, createStreamCommand(creation, epoch, limits));
     if (stream.sharding?.isDeleting === true) throw hiddenError(stream);
+    if (isCreating(stream))
+      throw new LogboomError('TOPIC_CHANGE_INTERRUPTED', hiddenError(stream).message, { facts: { topic: name } });
     const wanted = { ...config, ...pickSettings(stream.config, retentionNames) };
     if (comparesHere && !(isSameConfig(stream.config, wanted) && stream.fencingToken === fencingToken)) {
       const message = `Stream ${JSON.stringify(name)} exists with another configuration or fencing token.`;
@@ -316,16 +320,18 @@ export class StreamMethods {
     return isOff || featureLevel() >= secondFeatureLevel ? command : { ...command, indexDisabled: undefined };
   }
 
-  async #create(name: string, command: Extract<StreamsCommand, { streamsMax: number }>): Promise<Created> {
-    const stream = this.#parts.router.replicaOfStream(name).machine.streamByName(name);
+  async #create(name: string, command: Extract<StreamsCommand, { ifNotExists: boolean }>): Promise<Created> {
+    const { machine } = this.#parts.router.replicaOfStream(name);
+    const stream = machine.ownerOfName(name);
     // A user who created a reserved topic could choose its retention.
     requireUnreserved(name, stream, this.#parts.featureLevel(), 'created or written to');
     // The check is advisory: streams that other partitions create at this moment are not counted.
     if (stream === undefined) this.#requireBelowStreamLimit();
     // Apply counts all streams of the partition, and those that nodes make for themselves must not take a user's place.
-    const { machine } = this.#parts.router.replicaOfStream(name);
     const streamsMax = command.streamsMax + machine.streamCount - userStreamCount(machine);
-    return expectResult(await this.#proposeFor(name, { ...command, streamsMax }), 'stream-created');
+    const hasUid = shardIndexOf(name) === 0 && this.#parts.featureLevel() >= sixthFeatureLevel;
+    const creation = { ...command, streamsMax, ...(hasUid && { hasUid }) };
+    return expectResult(await this.#proposeFor(name, creation), 'stream-created');
   }
 
   async #proposeFor(name: string, command: StreamsCommand): Promise<StreamsResult> {

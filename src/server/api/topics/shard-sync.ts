@@ -32,6 +32,17 @@ export const isOvertaken = (error: unknown): boolean =>
   isLogboomError(error, 'STREAM_NOT_FOUND') ||
   isLogboomError(error, 'STREAM_IS_SHARD');
 
+/** Returns false if a command changed nothing because its stream had changed. */
+export async function succeeds(change: Promise<unknown>): Promise<boolean> {
+  try {
+    await change;
+    return true;
+  } catch (error) {
+    if (isOvertaken(error)) return false;
+    throw error;
+  }
+}
+
 /** A topic's id is an epoch of its first shard, so its further shards have one of these. */
 export const topicIdsOf = ({ epoch, forks, sharding }: Pick<StreamView, 'epoch' | 'forks' | 'sharding'>): number[] => [
   ...new Set([...forks.map((fork) => fork.epoch), epoch, sharding?.topicId ?? epoch]),

@@ -132,7 +132,7 @@ export class TopicCatalog {
 function firstsInView(streams: readonly Stream[], view: StaleView): Stream[] {
   return streams.filter(({ name }, at) => {
     const topic = topicOfStream(name);
-    return name === topic || (topic !== topicOfStream(streams[at - 1]?.name ?? '') && !view.stream(topic));
+    return name === topic || (topic !== topicOfStream(streams[at - 1]?.name ?? '') && !view.isTaken(topic));
   });
 }
 

@@ -4,30 +4,45 @@
  *     create, grow, configure:          write the plan  ▶  sync the further shards  ▶  count them
  *     delete:                           mark the topic  ▶  sync the further shards  ▶  delete the first
  *
- * A shard is counted only after it exists, and the name is free again only after all shards are gone. Every step may be
- * repeated, so the same request finishes what a crash left. docs/decisions has the reasons.
+ * A shard is counted only after it exists, a new topic is hidden until its shards are counted, and the name is free again only
+ * after all shards are gone. Every step may be repeated, so the same request, or topic-finisher.ts, finishes what a crash left.
+ * docs/decisions has the reasons.
  */
 import { isLogboomError, LogboomError, outcomeUnknown } from '../../../lib/base/errors.js';
+import { sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import { shardName, topicShardsMax } from '../../../lib/base/shards.js';
 import { pickSettings, retentionNames, topicSettingNames } from '../../../lib/base/topic-settings.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
-import { isHidden, isSameConfig, requireEpoch, validateTopicName } from '../../../core/streams/index.js';
+import {
+  isCreating,
+  isHidden,
+  isRecovering,
+  isSameConfig,
+  requireEpoch,
+  validateTopicName,
+} from '../../../core/streams/index.js';
 import type { ConfigChange, Sharding, StreamView } from '../../../core/streams/index.js';
 import type { CallContext } from '../common/context.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 import type { StreamMethods } from '../streams/stream-service.js';
 import { withLimitsOf, type LocalLimitPolicy } from './local-limits.js';
 import { callLeaderOf, eachFurtherShard } from './shard-calls.js';
-import { defaultConfig, isOvertaken, type ShardSync } from './shard-sync.js';
+import type { ShardSteps } from './shard-steps.js';
+import { defaultConfig, isOvertaken, succeeds, type ShardSync } from './shard-sync.js';
 import { refuseShardName, topicNotFound, type TopicCatalog } from './topic-catalog.js';
 
 export interface TopicChangesParts {
   readonly streams: StreamMethods;
   readonly shards: ShardSync;
+  readonly shardSteps: Pick<ShardSteps, 'syncUpTo'>;
+  readonly featureLevel: () => number;
   readonly catalog: TopicCatalog;
   readonly forwarding: Forwarding;
   readonly localLimits: Pick<LocalLimitPolicy, 'defaultOf'>;
 }
+
+/** Work in the background has only a signal. */
+type StepContext = CallContext | Pick<CallContext, 'signal'>;
 
 export class TopicChanges {
   readonly #parts: TopicChangesParts;
@@ -44,15 +59,19 @@ export class TopicChanges {
     const { name, config = defaultConfig, ifNotExists } = request;
     const shards = request.shards === 0 ? 1 : request.shards;
     requireShards(name, shards);
+    // A node of an earlier release would show a topic that counts no shard.
+    const counted = this.#isAtSixthLevel ? 0 : 1;
     const shardingOf = (epoch: number): Sharding | undefined =>
-      shards === 1 ? undefined : { ...shardingOfOne(epoch), revision: 1, plannedShards: shards };
+      shards === 1 ? undefined : { ...shardingOfOne(epoch), revision: 1, shardCount: counted, plannedShards: shards };
     const withDefault = withLimitsOf(config, this.#parts.localLimits.defaultOf(name));
     for (;;) {
-      const { stream: first, created } = await this.#parts.streams.createShard(name, withDefault, shardingOf, origin);
-      if (first.sharding?.isDeleting === true) {
-        await this.#finishDeletion(first, context);
+      const { stream, created } = await this.#parts.streams.createShard(name, withDefault, shardingOf, origin);
+      if (stream.sharding?.isDeleting === true) {
+        await this.#finishDeletion(stream, context);
         continue;
       }
+      // The creation may be another caller's. It is finished first, so that every answer is about a topic that can be seen.
+      const first = isCreating(stream) ? await this.#finishCreation(stream, context) : stream;
       const { shardCount, plannedShards } = first.sharding ?? shardingOfOne(first.epoch);
       // The default may have changed since the topic was created, so a limit that is not named matches any.
       const retention = pickSettings(request.defaultRetention ? first.config : config, retentionNames);
@@ -65,9 +84,9 @@ export class TopicChanges {
           { facts: { stream_epoch: first.epoch, shard_count: shardCount } },
         );
       }
-      const isUnfinished = plannedShards === shards && shardCount < shards;
+      const lacksShards = plannedShards === shards && shardCount < shards;
       return afterFirstStep(name, async () => {
-        const finished = isUnfinished ? await this.#spread(first, shards, context) : first;
+        const finished = lacksShards ? await this.#spread(first, () => shards, context) : first;
         return { topic: await this.#parts.catalog.describe(finished, context), created };
       });
     }
@@ -79,7 +98,7 @@ export class TopicChanges {
     if (request.shards !== undefined) requireShards(name, shards);
     const first = await this.#change(name, context, (seen) => this.#writePlan(seen, request));
     return afterFirstStep(name, async () => {
-      const finished = await this.#spread(first, shards, context);
+      const finished = await this.#spread(first, () => shards, context);
       return { topic: await this.#parts.catalog.describe(finished, context) };
     });
   }
@@ -97,6 +116,18 @@ export class TopicChanges {
     });
     if (marked !== undefined) await this.#finishDeletion(marked, context);
     return {};
+  }
+
+  /** Takes the steps that are left of a creation, a growth or a deletion. It needs feature level 4. */
+  async finish(name: string, signal: AbortSignal): Promise<void> {
+    const first = await this.#parts.streams.newest(name, signal);
+    if (first === undefined || !isUnfinished(first)) return;
+    if (first.sharding?.isDeleting === true) await this.#finishDeletion(first, { signal });
+    else await succeeds(this.#spread(first, askedShardsOf, { signal }));
+  }
+
+  get #isAtSixthLevel(): boolean {
+    return this.#parts.featureLevel() >= sixthFeatureLevel;
   }
 
   /** Tries `attempt` on the newest state of the first shard until no other change comes between. */
@@ -131,18 +162,24 @@ export class TopicChanges {
     }
     const config = pickSettings(request, topicSettingNames);
     if (first.sharding !== undefined || shards > 1) {
-      return this.#write(first, { plannedShards: Math.max(plannedShards, shards) }, config);
+      const askedShards = this.#isAtSixthLevel ? request.shards : undefined;
+      return this.#write(first, { plannedShards: Math.max(plannedShards, shards) }, { ...config, askedShards });
     }
     const unfenced = { fencingToken: undefined, expectedFencingToken: undefined };
     return this.#parts.streams.update(name, { type: 'update-stream', streamId: first.id, ...config, ...unfenced });
   }
 
   /**
-   * Syncs the counted shards and those up to `shards`, and counts the new ones. Counting is conditional on the plan that they were
+   * Syncs the counted shards and those up to the wanted number, and counts the new ones. Counting is conditional on the plan that they were
    * synced with: a new configuration in between has synced only the shards that were counted then.
    */
-  async #spread(planned: StreamView, shards: number, context: CallContext): Promise<StreamView> {
+  async #spread(
+    planned: StreamView,
+    wantedOf: (first: StreamView) => number,
+    context: StepContext,
+  ): Promise<StreamView> {
     for (let first = planned; ;) {
+      const shards = wantedOf(first);
       const shardCount = first.sharding?.shardCount ?? 1;
       await this.#syncShards(first.name, Math.max(shardCount, shards), context);
       if (shardCount >= shards) return first;
@@ -160,7 +197,13 @@ export class TopicChanges {
     }
   }
 
-  #finishDeletion(marked: StreamView, context: CallContext): Promise<void> {
+  #finishCreation(first: StreamView, context: CallContext): Promise<StreamView> {
+    const { name } = first;
+    const advice = `it appears when it has all ${askedShardsOf(first)} shards, unless \`logboom topic delete ${name}\` gives it up`;
+    return afterFirstStep(name, () => this.#spread(first, askedShardsOf, context), advice);
+  }
+
+  #finishDeletion(marked: StreamView, context: StepContext): Promise<void> {
     return afterFirstStep(marked.name, async () => {
       await this.#syncShards(marked.name, marked.sharding?.plannedShards ?? 1, context);
       try {
@@ -171,8 +214,10 @@ export class TopicChanges {
     });
   }
 
-  async #syncShards(topic: string, count: number, context: CallContext): Promise<void> {
-    const { forwarding, shards } = this.#parts;
+  async #syncShards(topic: string, count: number, context: StepContext): Promise<void> {
+    const { forwarding, shards, shardSteps } = this.#parts;
+    if (this.#isAtSixthLevel || !('caller' in context)) return shardSteps.syncUpTo(topic, count, context.signal);
+    // During an upgrade, a node may be too old to take the step without the caller's token.
     await eachFurtherShard(count, context, (index) => {
       const stream = shardName(topic, index);
       return callLeaderOf(forwarding, { method: 'SyncShard', request: { name: stream }, context }, async () => {
@@ -183,13 +228,17 @@ export class TopicChanges {
   }
 
   /** Changes the first shard, if it is still as `first` shows it. */
-  #write(first: StreamView, changes: Partial<Sharding>, config: ConfigChange = {}): Promise<StreamView> {
+  #write(
+    first: StreamView,
+    changes: Partial<Sharding>,
+    others: ConfigChange & Pick<StreamView, 'askedShards'> = {},
+  ): Promise<StreamView> {
     const before = first.sharding ?? shardingOfOne(first.epoch);
     return this.#parts.streams.update(first.name, {
       type: 'update-shard',
       streamId: first.id,
       expectedRevision: before.revision,
-      ...config,
+      ...others,
       sharding: { ...before, ...changes, revision: before.revision + 1 },
     });
   }
@@ -198,6 +247,21 @@ export class TopicChanges {
 /** Returns the implied sharding of a stream that stores none. */
 export function shardingOfOne(epoch: number): Sharding {
   return { topicId: epoch, revision: 0, shardCount: 1, plannedShards: 1, isDeleting: false };
+}
+
+/**
+ * A plan alone does not say that the shards are wanted. It may be that of an automatic growth which a keyed writer has defeated,
+ * and growing then would move keys unasked.
+ */
+function askedShardsOf(first: StreamView): number {
+  return (isCreating(first) ? first.sharding?.plannedShards : first.askedShards) ?? 1;
+}
+
+/** Returns whether the stream is the first shard of a topic whose creation, growth or deletion has steps left. */
+export function isUnfinished(stream: StreamView): boolean {
+  const { sharding } = stream;
+  if (sharding === undefined || sharding.plannedShards === 0) return false;
+  return sharding.isDeleting || (!isRecovering(stream) && sharding.shardCount < askedShardsOf(stream));
 }
 
 export function requireShards(name: string, shards: number): void {
@@ -213,14 +277,18 @@ export function requireShards(name: string, shards: number): void {
  * Something is changed by now, so no failure of `rest` may look like a refusal. NOT_LEADER would also send the caller to the
  * leader of another shard.
  */
-async function afterFirstStep<Result>(topic: string, rest: () => Promise<Result>): Promise<Result> {
+async function afterFirstStep<Result>(
+  topic: string,
+  rest: () => Promise<Result>,
+  advice = 'repeat it to finish it',
+): Promise<Result> {
   try {
     return await rest();
   } catch (error) {
     if (!isLogboomError(error) || error.reason === 'STREAM_NOT_FOUND' || error.facts['topic'] === topic) throw error;
     // A node of release 0.2.0 does not find a partition whose replica has moved away while a step waited.
     const mayPass = error.retryable || ['FEATURE_LEVEL_UNSUPPORTED', 'PARTITION_NOT_FOUND'].includes(error.reason);
-    const message = `The change of topic ${JSON.stringify(topic)} is not finished; repeat it to finish it. Cause: ${error.message}`;
+    const message = `The change of topic ${JSON.stringify(topic)} is not finished; ${advice}. Cause: ${error.message}`;
     const facts = mayPass ? { topic, cause: error.reason } : { ...error.facts, topic };
     throw outcomeUnknown(new LogboomError(mayPass ? 'TOPIC_CHANGE_INTERRUPTED' : error.reason, message, { facts }));
   }

@@ -5,11 +5,10 @@
  *     look for obstacles  ▶  write the plan  ▶  sync the further shards  ▶  count them
  *
  * Both writes are conditional, and the request is repeated for as long as the load lasts, which finishes what a crash left.
- * No caller lends a token to this work, so it uses the peer connections.
  */
 import * as z from 'zod';
 import type { NodeView, PartitionView } from '../../../core/metadata/index.js';
-import type { Sharding, StreamView } from '../../../core/streams/index.js';
+import { isHidden, type Sharding, type StreamView } from '../../../core/streams/index.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -26,10 +25,10 @@ import type { Router } from '../common/routing.js';
 import { finding, type Finding } from '../diagnosis/finding.js';
 import type { StreamMethods } from '../streams/stream-service.js';
 import type { Audit } from './audit.js';
-import type { EmptyTopics } from './empty-topics.js';
 import { eachFurtherShard } from './shard-calls.js';
 import type { ShardLoad } from './shard-load.js';
 import type { ShardReaders } from './shard-readers.js';
+import type { ShardSteps } from './shard-steps.js';
 import { isOvertaken } from './shard-sync.js';
 import { requireShards, shardingOfOne } from './topic-changes.js';
 import { formatBytes } from '../../../lib/base/format.js';
@@ -49,7 +48,7 @@ export interface TopicGrowthParts extends LeaderCallParts {
   /** The path of an append counts the load. This is undefined unless topics may grow. */
   readonly shardLoad: ShardLoad | undefined;
   readonly shardReaders: ShardReaders | undefined;
-  readonly shardSync: Pick<EmptyTopics, 'syncShards'>;
+  readonly shardSteps: Pick<ShardSteps, 'syncUpTo'>;
   readonly audit: Audit;
   /** Returns the topics of consumer groups. Their members read shard by shard too, but they take in new shards. */
   readonly groupTopics: (signal: AbortSignal) => Promise<readonly string[]>;
@@ -184,7 +183,7 @@ export class TopicGrowth {
   async #growOnce(topic: string, signal: AbortSignal): Promise<Obstacle | null> {
     const { streams, configuration, nodes } = this.#parts;
     const first = await streams.newest(topic, signal);
-    if (first === undefined || first.sharding?.isDeleting === true) return null;
+    if (first === undefined || isHidden(first)) return null;
     const shardCount = first.sharding?.shardCount ?? 1;
     const useful = usefulShards(nodes.known.length + 1, nodes.partitions.length);
     const shards = Math.min(configuration.newTopics.maxShards, useful);
@@ -213,12 +212,12 @@ export class TopicGrowth {
   }
 
   async #grow(first: StreamView, shards: number, signal: AbortSignal): Promise<void> {
-    const { shardSync, audit } = this.#parts;
+    const { shardSteps, audit } = this.#parts;
     const { name } = first;
     requireShards(name, shards);
     const isPlanned = (first.sharding?.plannedShards ?? 1) >= shards;
     const planned = isPlanned ? first : await this.#write(first, { plannedShards: shards });
-    await shardSync.syncShards(planned, signal);
+    await shardSteps.syncUpTo(name, shards, signal);
     const count = (): Promise<StreamView> => this.#write(planned, { shardCount: shards });
     await audit.update({ name, shards }, { caller: anyone }, count, { cause: 'load' });
   }

@@ -1,12 +1,12 @@
 /** The limits are so low that a debt outlasts any test, so nothing here depends on timing. */
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../../../src/client/index.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
-import { ShardSync } from '../../../../src/server/api/topics/shard-sync.js';
 import { readStream } from '../../../integration/support/contents.js';
 import { MetricsPage } from '../../../integration/support/metrics.js';
 import { startSecuredNode } from '../../../support/secured-node.js';
 import { startTestNode, type TestNode } from '../../../support/test-node.js';
+import { failSyncs, leaveChangesUnfinished } from '../../../support/topic-changes.js';
 
 function clientOf({ node }: TestNode, token?: string): LogboomClient {
   const client = new LogboomClient({ address: node.addresses.grpc, token, retry: { attemptsMax: 1 } });
@@ -20,12 +20,12 @@ const slowed = async (node: TestNode): Promise<number> =>
   new MetricsPage(await node.metrics()).sum('logboom_append_slowed_total');
 
 test('the shards of an unfinished growth take no share of the limit', async () => {
-  onTestFinished(() => void vi.restoreAllMocks());
   const client = clientOf(await startTestNode());
   await client.topics.create('web', { shards: 2 });
-  vi.spyOn(ShardSync.prototype, 'sync').mockRejectedValue(new LogboomError('DISK_FULL', 'the disk is full'));
+  leaveChangesUnfinished();
+  const mend = failSyncs(new LogboomError('DISK_FULL', 'the disk is full'));
   await expect(client.topics.update('web', { shards: 8 })).rejects.toThrow('the disk is full');
-  vi.restoreAllMocks();
+  mend();
   expect(await client.topics.update('web', { rateLimit: 200 })).toMatchObject({ shardCount: 2 });
   // Half of the limit pays for the batch in 1,000 s.
   for (const shard of ['web', 'web#1']) {

@@ -1,7 +1,10 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { isLogboomError, LogboomClient, type TopicInfo } from '../../../../src/client/index.js';
+import { LogboomError } from '../../../../src/lib/base/errors.js';
+import { simulate } from '../../../services/groups/support.js';
 import { startSecuredNode } from '../../../support/secured-node.js';
 import { startTestNode, type TestNode } from '../../../support/test-node.js';
+import { failSyncs, leaveChangesUnfinished } from '../../../support/topic-changes.js';
 
 function clientOf({ node }: TestNode, token?: string): LogboomClient {
   const client = new LogboomClient({ address: node.addresses.grpc, token, retry: { attemptsMax: 1 } });
@@ -162,17 +165,88 @@ test('racing changes leave a whole topic or nothing', async () => {
   }
 });
 
-test('a creation that meets the limit of streams counts no missing shard, and is finished by repeating it', async () => {
+test('a creation that meets the limit of streams stays hidden, and can be given up or is finished when there is room', async () => {
   const { topics, streams } = clientOf(await startTestNode({ flags: ['--limits-streams=3', '--partitions=1'] }));
   await streams.create('other');
-  await expect(topics.create('web', { shards: 3 })).rejects.toMatchObject({
+  const refusal = {
     reason: 'STREAM_LIMIT_REACHED',
+    message: expect.stringContaining('`logboom topic delete web` gives it up') as unknown,
     facts: { outcome: 'unknown' },
-  });
-  expect(await topics.get('web')).toMatchObject({ shardCount: 1 });
+  };
+  await expect(topics.create('web', { shards: 3, protected: true })).rejects.toMatchObject(refusal);
+  await expect(topics.get('web')).rejects.toThrow('appears when it has all its 3 shards');
+  await topics.delete('web');
+  await expect(topics.create('web', { shards: 3 })).rejects.toMatchObject(refusal);
   await streams.delete('other');
-  expect(await topics.create('web', { shards: 3 })).toMatchObject({ shardCount: 3 });
+  await expect.poll(() => namesOf(topics.list())).toEqual(['web']);
+  expect(await topics.get('web')).toMatchObject({ shardCount: 3 });
 });
+
+test('nobody sees or writes to a topic before it has all its shards, and a sender finishes its creation', async () => {
+  const node = await startTestNode();
+  const client = clientOf(node);
+  const { topics, streams } = client;
+  leaveChangesUnfinished();
+  const mend = failSyncs(new LogboomError('QUEUE_FULL', 'no room'));
+  expect(await reasonOf(topics.create('web', { shards: 3 }))).toBe('TOPIC_CHANGE_INTERRUPTED');
+  mend();
+  await node.node.api.call('SyncShard', { name: 'web#1' }, {});
+
+  const uses = [
+    topics.get('web'),
+    streams.get('web'),
+    client.append('web', ['early']),
+    client.readPage('web'),
+    client.readTopicPage('web'),
+    topics.update('web', { shards: 2 }),
+  ];
+  expect(await Promise.all(uses.map(reasonOf))).toEqual(uses.map(() => 'STREAM_NOT_FOUND'));
+  expect(await reasonOf(streams.create('web', { ifNotExists: true }))).toBe('TOPIC_CHANGE_INTERRUPTED');
+  for (const stale of [false, true]) expect((await node.node.api.call('ListTopics', { stale }, {})).topics).toEqual([]);
+  expect(await topics.ensure('web')).toMatchObject({ created: false, shardCount: 3 });
+});
+
+test('a growth that the next request takes back is not finished, and a topic keeps its uid through a restart', async () => {
+  const before = await startTestNode();
+  const { topics } = clientOf(before);
+  const uidsOf = async ({ node }: TestNode): Promise<unknown[]> =>
+    (await node.api.call('ListStreams', {}, {})).streams.flatMap(({ topicUid }) => topicUid ?? []);
+  const resume = leaveChangesUnfinished();
+  for (const name of ['a', 'b']) await topics.create(name);
+  const mend = failSyncs(new LogboomError('QUEUE_FULL', 'no room'));
+  for (const name of ['a', 'b'])
+    expect(await reasonOf(topics.update(name, { shards: 3 }))).toBe('TOPIC_CHANGE_INTERRUPTED');
+  await topics.update('a', { shards: 1 });
+  const uids = await uidsOf(before);
+  await before.stop();
+  mend();
+  resume();
+
+  const after = await startTestNode({ directory: before.directory });
+  const client = clientOf(after);
+  await expect.poll(async () => (await client.topics.get('b')).shardCount).toBe(3);
+  expect(await client.topics.get('a')).toMatchObject({ shardCount: 1 });
+  expect(new Set(uids).size).toBe(2);
+  expect(await uidsOf(after)).toEqual(uids);
+});
+
+test('after its leader has died, the cluster finishes a creation, a growth and a deletion by itself', () =>
+  simulate(async ({ call, world, cluster, router }) => {
+    const changes: [() => Promise<unknown>, number[]][] = [
+      [() => call('CreateTopic', { name: 'web', shards: 3 }), [3, 0, 0]],
+      [() => call('UpdateTopic', { name: 'web', shards: 4 }), [4, 0, 0, 0]],
+      [() => call('DeleteTopic', { name: 'web' }), []],
+    ];
+    for (const [change, shardCounts] of changes) {
+      const mend = failSyncs(new LogboomError('QUEUE_FULL', 'no room'));
+      expect(await reasonOf(change())).toBe('TOPIC_CHANGE_INTERRUPTED');
+      cluster.leaderOf(router().partitionOf('web'))!.crash('power', 500);
+      mend();
+      await world.sleep(12_000);
+      const { streams } = await call('ListStreams', { prefix: 'web' });
+      expect(streams.map(({ shardCount }) => shardCount)).toEqual(shardCounts);
+    }
+  }));
 
 test('a right on a topic is that right on its shards, and a pattern does not see the number of a shard', async () => {
   const node = await startSecuredNode({

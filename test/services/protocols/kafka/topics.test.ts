@@ -1,6 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
-import { ShardSync } from '../../../../src/server/api/topics/shard-sync.js';
 import { TopicChanges } from '../../../../src/server/api/topics/topic-changes.js';
 import { AddressCheck } from '../../../../src/services/protocols/kafka/cluster/address-check.js';
 import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
@@ -11,6 +10,7 @@ import type { Configuration } from '../../../../src/server/config/index.js';
 import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { startKafkaNode } from './support/kafka-node.js';
 import type { KafkaClient } from './support/kafka-client.js';
+import { failSyncs, leaveChangesUnfinished } from '../../../support/topic-changes.js';
 
 const { createPartitions, createTopics, deleteTopics, describeConfigs, metadata } = messages;
 
@@ -173,6 +173,30 @@ test('each topic has an id of its own, by which it is described and deleted', as
   expect(await topicsOf(client, null)).toEqual({ a: 1 });
 });
 
+test('a topic is unknown until it has all its partitions, and has a new id when it is created again', async () => {
+  const client = await (await startKafkaNode()).connect();
+  const create = async (numPartitions: number) =>
+    (await client.call(createTopics, { topics: [{ name: 'web', numPartitions, replicationFactor: 1 }] })).topics[0];
+  const remove = async (topic: { name: string | null; topicId?: string }) =>
+    (await client.call(deleteTopics, { topics: [topic] })).responses[0];
+  const { topicId } = (await create(4))!;
+  expect(await remove({ name: 'web' })).toMatchObject({ topicId, errorCode: 0 });
+
+  leaveChangesUnfinished();
+  const mend = failSyncs(new LogboomError('QUEUE_FULL', 'no room'));
+  expect(await create(3)).toMatchObject({ errorCode: ErrorCode.requestTimedOut });
+  expect([await topicsOf(client, null), await topicsOf(client, ['web'])]).toEqual([{}, { web: 'error 3' }]);
+  expect(await topicsOf(client, ['web'], true)).toEqual({ web: `error ${ErrorCode.leaderNotAvailable}` });
+  mend();
+  expect(await topicsOf(client, ['web'], true)).toEqual({ web: 3 });
+  expect((await client.call(metadata, { topics: null })).topics[0]?.topicId).not.toBe(topicId);
+  expect(await remove({ name: null, topicId })).toMatchObject({ topicId, errorCode: ErrorCode.unknownTopicId });
+});
+
+test('a topic of an earlier release keeps the id that its name gave it', () => {
+  expect(topicIdOf({ name: 'web' })).toBe('4b5e57f6eb2f42b9039b3d1e13929295');
+});
+
 test('CreateTopics refuses what it cannot do, and says why', async () => {
   const client = await (await startKafkaNode()).connect();
   const cases = [
@@ -250,9 +274,10 @@ test('the next request finishes a deletion that was left half done, and a shard 
   const deleting = async (name: string) =>
     (await client.call(deleteTopics, { topics: [{ name }], timeoutMs: 0 })).responses[0]?.errorCode;
   expect(await deleting('web#9')).toBe(ErrorCode.invalidTopic);
-  const sync = vi.spyOn(ShardSync.prototype, 'sync').mockRejectedValue(new LogboomError('QUEUE_FULL', 'no room'));
+  leaveChangesUnfinished();
+  const mend = failSyncs(new LogboomError('QUEUE_FULL', 'no room'));
   expect(await deleting('web')).toBe(ErrorCode.requestTimedOut);
-  sync.mockRestore();
+  mend();
   expect(await deleting('web')).toBe(0);
   await expect(node.api.call('GetStream', { name: 'web#1' }, {})).rejects.toMatchObject({ reason: 'STREAM_NOT_FOUND' });
   expect(await deleting('web')).toBe(ErrorCode.unknownTopicOrPartition);
@@ -262,12 +287,14 @@ test('a deletion that was left half done is finished by the id of the topic too'
   const { node, connect } = await startKafkaNode();
   const client = await connect();
   await node.api.call('CreateTopic', { name: 'web', shards: 2 }, {});
-  const request = { topics: [{ name: null, topicId: topicIdOf('web') }], timeoutMs: 0 };
+  const topicId = (await client.call(metadata, { topics: null })).topics[0]?.topicId;
+  const request = { topics: [{ name: null, topicId }], timeoutMs: 0 };
   const deleting = async () => (await client.call(deleteTopics, request)).responses[0]?.errorCode;
-  const sync = vi.spyOn(ShardSync.prototype, 'sync').mockRejectedValue(new LogboomError('QUEUE_FULL', 'no room'));
+  leaveChangesUnfinished();
+  const mend = failSyncs(new LogboomError('QUEUE_FULL', 'no room'));
   expect(await deleting()).toBe(ErrorCode.requestTimedOut);
   expect(await topicsOf(client, null)).toEqual({});
-  sync.mockRestore();
+  mend();
   expect(await deleting()).toBe(0);
   await expect(node.api.call('GetStream', { name: 'web#1' }, {})).rejects.toMatchObject({ reason: 'STREAM_NOT_FOUND' });
   expect(await deleting()).toBe(ErrorCode.unknownTopicId);

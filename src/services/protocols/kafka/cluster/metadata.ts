@@ -11,7 +11,18 @@ import { ErrorCode, errorCodeOf } from '../wire/error-codes.js';
 import { handler, type Broker, type Handler, type KafkaCall } from '../wire/handler.js';
 import { currentEpoch, leaderEpochsOf, noEpoch } from './leader-epochs.js';
 import { describeCluster, metadata } from './messages.js';
-import { byName, eachTopic, findTopic, listTopics, requireKafkaName, shardCountOf, topicIdOf } from './topics.js';
+import {
+  byName,
+  eachTopic,
+  findTopic,
+  idOfTopic,
+  listTopics,
+  requireKafkaName,
+  shardCountOf,
+  topicIdOf,
+} from './topics.js';
+import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.js';
+import type { Topic } from '../../../../lib/proto/generated/logboom/v1/topics.js';
 import type { ResponseInit } from '../wire/schema.js';
 import type { KafkaCluster } from './brokers.js';
 import type { KafkaClusterParts } from './topics.js';
@@ -20,6 +31,7 @@ type TopicResponse = NonNullable<ResponseInit<typeof metadata>['topics']>[number
 
 interface Found {
   readonly name: string;
+  readonly topicId?: string;
   readonly shardCount: number;
   readonly errorCode?: ErrorCode;
   /**
@@ -28,6 +40,17 @@ interface Found {
    */
   leaderEpochs?: (number | undefined)[];
 }
+
+const foundTopic = (topic: Topic): Found => ({
+  name: topic.name,
+  topicId: idOfTopic(topic),
+  shardCount: topic.shardCount,
+});
+const foundStream = (first: Stream): Found => ({
+  name: first.name,
+  topicId: topicIdOf(first),
+  shardCount: shardCountOf(first),
+});
 
 /** Clients ask most urgently during an election. After this long they get a replica's possibly stale state. */
 const leaderWaitMs = 500;
@@ -49,7 +72,7 @@ export function metadataHandlers(parts: KafkaClusterParts): Handler[] {
       const asksForAll = topics === null || (call.version === 0 && topics.length === 0);
       const { named, unknown } = await byName(parts, topics ?? [], call.context);
       const found: Found[] = asksForAll
-        ? (await listTopics(parts, call.context)).map(({ name, shardCount }) => ({ name, shardCount }))
+        ? (await listTopics(parts, call.context)).map(foundTopic)
         : await namedTopics(parts, named, allowAutoTopicCreation, call);
       if (call.version >= epochsFromVersion) await addLeaderEpochs(parts, found, call.context);
       const live = await brokers.live();
@@ -74,21 +97,23 @@ function namedTopics(
 ): Promise<Found[]> {
   const { context } = call;
   const deadlineUnixMs = parts.environment.clock.wallMs() + leaderWaitMs;
-  const find = async (name: string): Promise<number> => {
+  const find = async (name: string): Promise<Found> => {
     try {
-      return shardCountOf(await findTopic(parts, name, { ...context, deadlineUnixMs }));
+      return foundStream(await findTopic(parts, name, { ...context, deadlineUnixMs }));
     } catch (error) {
       if (!isTransient(error)) throw error;
       // A replica that lags must not make a client believe that its topic was deleted.
-      return findTopic(parts, name, context, true).then(shardCountOf, () => Promise.reject(error as Error));
+      return findTopic(parts, name, context, true).then(foundStream, () => Promise.reject(error as Error));
     }
   };
-  const findOrCreate = (name: string): Promise<number> =>
+  const findOrCreate = (name: string): Promise<Found> =>
     find(name).catch(async (missing: unknown) => {
       if (!mayCreate || !isLogboomError(missing, 'STREAM_NOT_FOUND')) throw missing;
       requireKafkaName(name);
       try {
-        return (await parts.api.call('EnsureTopic', { name }, context)).topic?.shardCount ?? 1;
+        const { topic } = await parts.api.call('EnsureTopic', { name }, context);
+        if (topic === undefined) throw missing;
+        return foundTopic(topic);
       } catch (error) {
         // A consumer waits for a missing topic, but gives up if it is denied one.
         throw isLogboomError(error, 'PERMISSION_DENIED') ? missing : error;
@@ -100,7 +125,7 @@ function namedTopics(
     call,
     async ({ name }) => {
       try {
-        return { name, shardCount: await findOrCreate(name) };
+        return await findOrCreate(name);
       } catch (error) {
         parts.faults.note(error, 'topic');
         const errorCode = isTransient(error) ? ErrorCode.leaderNotAvailable : errorCodeOf(error, 'topic');
@@ -145,7 +170,7 @@ async function addLeaderEpochs(
  * position.
  */
 export function describeTopic(
-  { name, shardCount, errorCode, leaderEpochs }: Found,
+  { name, topicId, shardCount, errorCode, leaderEpochs }: Found,
   cluster: Pick<KafkaCluster, 'placementOf' | 'silentNodes'>,
   live: readonly Broker[],
 ): TopicResponse {
@@ -165,5 +190,5 @@ export function describeTopic(
       offlineReplicas: replicaNodes.filter((id) => silent.includes(id)),
     };
   });
-  return { name, topicId: errorCode === undefined ? topicIdOf(name) : undefined, errorCode, partitions };
+  return { name, topicId, errorCode, partitions };
 }

@@ -14,6 +14,7 @@ import {
   byName,
   eachTopic,
   findTopic,
+  idOfTopic,
   requireAdmin,
   requireKafkaName,
   shardCountOf,
@@ -38,7 +39,8 @@ export function topicAdminHandlers(parts: KafkaClusterParts): Handler[] {
       const { named, unknown } = await byName(parts, request.topics, call.context, { withHalfDeleted: true });
       const topics = [...named, ...request.topicNames.map((name) => ({ name }))];
       const deleted = await outcomes(parts, { ...request, topics, validateOnly: false }, call, remove);
-      return { responses: [...deleted.map((each) => ({ ...each, topicId: topicIdOf(each.name) })), ...unknown] };
+      const ids = new Map(named.map(({ name, topicId }) => [name, topicId]));
+      return { responses: [...deleted.map((each) => ({ topicId: ids.get(each.name), ...each })), ...unknown] };
     }),
   ];
 }
@@ -110,7 +112,7 @@ async function create(
   }
   const replicas = parts.cluster.placementOf(name).replicas.length;
   return {
-    topicId: topicIdOf(name),
+    topicId: answer?.topic && idOfTopic(answer.topic),
     numPartitions: shards,
     replicationFactor: replicas,
     configs: configsOf(
@@ -136,11 +138,13 @@ async function grow(
 
 async function remove(
   parts: KafkaClusterParts,
-  { name }: { readonly name: string },
+  { name, topicId }: { readonly name: string; readonly topicId?: string },
   { context, repeat }: ChangeOptions,
 ): Promise<object> {
   requireAdmin(parts, 'DeleteTopic', name, context);
-  const expectedEpoch = await repeat(() => epochOf(parts, name, context));
+  const { epoch: expectedEpoch, id = topicId } = await repeat(() => identityOf(parts, name, context));
+  if (topicId !== undefined && id !== topicId)
+    throw new KafkaRefusal(ErrorCode.unknownTopicId, `topic ${name} has just been created again`);
   await repeat(async (mayBeApplied) => {
     try {
       // The epoch keeps a repeat from deleting a topic that somebody has created again since.
@@ -152,17 +156,23 @@ async function remove(
         throw new KafkaRefusal(ErrorCode.unknownTopicOrPartition, `topic ${name} has just been deleted`);
     }
   });
-  return {};
+  return { topicId: id };
 }
 
-/** A half-deleted topic has an epoch too, so that the next request can finish its deletion. */
-async function epochOf(parts: KafkaClusterParts, name: string, context: RequestContext): Promise<number> {
+/** A half-deleted or half-created topic has an epoch too, so that it can be deleted. */
+async function identityOf(
+  parts: KafkaClusterParts,
+  name: string,
+  context: RequestContext,
+): Promise<{ readonly epoch: number; readonly id?: string }> {
   try {
-    return (await findTopic(parts, name, context)).epoch;
+    const first = await findTopic(parts, name, context);
+    return { epoch: first.epoch, id: topicIdOf(first) };
   } catch (error) {
-    const epoch = isLogboomError(error, 'STREAM_NOT_FOUND') ? error.facts['deleting_epoch'] : undefined;
+    if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+    const epoch = error.facts['deleting_epoch'] ?? error.facts['creating_epoch'];
     if (epoch === undefined) throw error;
-    return Number(epoch);
+    return { epoch: Number(epoch) };
   }
 }
 

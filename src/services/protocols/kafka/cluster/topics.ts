@@ -76,10 +76,15 @@ export async function listTopics(
 export const shardCountOf = ({ shardCount }: Stream): number => Math.max(1, shardCount);
 
 /**
- * Some clients tell the topics of a fetch apart by their ids, even where the request has names. The id comes from the name alone:
- * leader epochs show that a topic was restored or created again, and a new id would make clients forget the epoch that they know.
+ * Clients accept fewer partitions only from a topic with another id. The epoch cannot be the id: a restore changes it, and a new id
+ * makes clients forget the leader epoch by which they find a truncation. A topic without a uid keeps the id that it has always had.
  */
-export const topicIdOf = (name: string): string => createHash('sha256').update(name).digest('hex').slice(0, 32);
+export function topicIdOf({ name, topicUid }: Pick<Stream, 'name' | 'topicUid'>): string {
+  const identity = topicUid === undefined ? name : `${name}#${topicUid}`;
+  return createHash('sha256').update(identity).digest('hex').slice(0, 32);
+}
+
+export const idOfTopic = ({ name, shards: [first] }: Topic): string => topicIdOf({ name, topicUid: first?.topicUid });
 
 /** Resolves the topics that a request gives only by id. An id that matches no listed topic gets its error response here. */
 export async function byName(
@@ -88,14 +93,21 @@ export async function byName(
   context: RequestContext,
   options?: ListOptions,
 ): Promise<{
-  readonly named: { readonly name: string }[];
+  /** Only a topic that was given by its id has one here. */
+  readonly named: { readonly name: string; readonly topicId?: string }[];
   readonly unknown: { readonly topicId: string; readonly errorCode: ErrorCode }[];
 }> {
   const listed = topics.some(({ name }) => name === null) ? await listTopics(parts, context, options) : [];
-  const names = new Map(listed.map(({ name }) => [topicIdOf(name), name]));
-  const found = topics.map(({ name, topicId }) => ({ name: name ?? names.get(topicId), topicId }));
+  const names = new Map(listed.map((topic) => [idOfTopic(topic), topic.name]));
+  const found = topics.map(({ name, topicId }) => ({
+    name: name ?? names.get(topicId),
+    topicId,
+    isById: name === null,
+  }));
   return {
-    named: found.flatMap(({ name }) => (name === undefined ? [] : [{ name }])),
+    named: found.flatMap(({ name, topicId, isById }) =>
+      name === undefined ? [] : [{ name, ...(isById && { topicId }) }],
+    ),
     unknown: found.flatMap(({ name, topicId }) =>
       name === undefined ? [{ topicId, errorCode: ErrorCode.unknownTopicId }] : [],
     ),

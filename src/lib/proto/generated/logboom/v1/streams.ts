@@ -230,7 +230,14 @@ export interface Stream {
    * Set if the answering node has retention.diskPercent. "applies" means that its oldest records may be deleted whatever its retention,
    * unless a group or an export holds it. Any other word says why it is spared: protected, keep-all, state, snapshots, internal or tiered.
    */
-  readonly diskShare?: string | undefined;
+  readonly diskShare?:
+    | string
+    | undefined;
+  /**
+   * Tells a topic from an earlier one of its name. Unlike the epoch, it outlasts restores and recoveries. It is set on the first
+   * shard of a topic that was created at feature level 6 or later.
+   */
+  readonly topicUid?: number | undefined;
 }
 
 export interface CreateStreamRequest {
@@ -1453,6 +1460,7 @@ function createBaseStream(): Stream {
     recovering: undefined,
     recoveredSeq: undefined,
     diskShare: undefined,
+    topicUid: undefined,
   };
 }
 
@@ -1517,6 +1525,9 @@ export const Stream: MessageFns<Stream> = {
     }
     if (message.diskShare !== undefined) {
       writer.uint32(162).string(message.diskShare);
+    }
+    if (message.topicUid !== undefined) {
+      writer.uint32(168).uint64(message.topicUid);
     }
     return writer;
   },
@@ -1694,6 +1705,14 @@ export const Stream: MessageFns<Stream> = {
             message.diskShare = reader.string();
             continue;
           }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.topicUid = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1733,6 +1752,7 @@ export const Stream: MessageFns<Stream> = {
     message.recovering = object.recovering ?? undefined;
     message.recoveredSeq = object.recoveredSeq ?? undefined;
     message.diskShare = object.diskShare ?? undefined;
+    message.topicUid = object.topicUid ?? undefined;
     return message;
   },
 };

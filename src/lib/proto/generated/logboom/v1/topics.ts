@@ -2711,8 +2711,8 @@ export const SyncShardResponse: MessageFns<SyncShardResponse> = {
  * A topic consists of 1 to 256 shards. Topic "web" of three shards is the streams "web", "web#1" and "web#2", and every
  * stream without a "#" is a topic. A right on a topic is that right on its shards. A missing topic is STREAM_NOT_FOUND.
  *
- * Changes span partitions and are not atomic. One that fails halfway (TOPIC_CHANGE_INTERRUPTED, a deadline, a crash) is
- * finished by sending the same request again.
+ * A topic appears with all its shards. Changes span partitions, and may fail halfway (TOPIC_CHANGE_INTERRUPTED, a deadline, a
+ * crash). The cluster then finishes a creation, a growth or a deletion by itself. The same request finishes any change.
  */
 export type TopicServiceDefinition = typeof TopicServiceDefinition;
 export const TopicServiceDefinition = {

@@ -1,0 +1,6 @@
+/** Topics that do not have all their shards yet. See docs/decisions/0030-a-topic-is-its-first-stream.md. */
+import type { Sharding } from './types.js';
+
+/** Such a first shard holds its name, but no reader or writer finds it by that. A further shard plans no shards. */
+export const isCreating = ({ sharding }: { readonly sharding?: Sharding | undefined }): boolean =>
+  sharding !== undefined && sharding.shardCount === 0 && sharding.plannedShards > 0;
