@@ -140,7 +140,7 @@ test('the partition of the groups is the older one: shards, held records and exp
 /** Leaves the topic marked, with all of its shards. */
 async function beginDeletion(call: Call, name: string): Promise<void> {
   leaveChangesUnfinished();
-  const mend = failSyncs(new LogboomError('NOT_LEADER', 'no leader'));
+  const mend = failSyncs(new LogboomError('QUEUE_FULL', 'no room'));
   try {
     await expect(call('DeleteTopic', { name })).rejects.toMatchObject({ reason: 'TOPIC_CHANGE_INTERRUPTED' });
   } finally {

@@ -142,7 +142,8 @@ export class TopicChanges {
       try {
         return await attempt(first);
       } catch (error) {
-        const isFinal = first.sharding?.isDeleting === true;
+        const isFinal =
+          first.sharding?.isDeleting === true || (isHidden(first) && isLogboomError(error, 'STREAM_NOT_FOUND'));
         if (isFinal || !isOvertaken(error)) throw error;
       }
     }
