@@ -19,3 +19,12 @@ test.each<[Partial<ConfigChange>, unknown[]]>([
   if (fields.length === 0) expect(encodeOptionalConfig(command, 1)).toEqual([]);
   else expect(() => encodeOptionalConfig(command, 1)).toThrow('feature level');
 });
+
+test('the uid of a topic and its asked shards come last, and need feature level 6', () => {
+  const unset = [...Array<null>(7).fill(null), false, null, null];
+  const creation = { type: 'create-stream', config: {}, hasUid: true } as StreamsCommand;
+  const update = { type: 'update-shard', askedShards: 4 } as StreamsCommand;
+  expect(encodeOptionalConfig(creation, 6)).toEqual([...unset, true]);
+  expect(encodeOptionalConfig(update, 6)).toEqual([...unset, 4]);
+  for (const command of [creation, update]) expect(() => encodeOptionalConfig(command, 5)).toThrow('feature level 6');
+});
