@@ -58,7 +58,7 @@ export const isTokenRefusal = (error: unknown): boolean =>
 const hints: Readonly<Record<string, string>> = {
   STREAM_NOT_FOUND: 'See `logboom stream list`, or create it with `logboom stream create NAME`.',
   STREAM_ALREADY_EXISTS: 'Use --if-not-exists to accept the existing stream, or `logboom stream update` to change it.',
-  STREAM_NAME_INVALID: 'Names are 1 to 255 letters, digits and . _ - / : and begin with a letter or digit.',
+  STREAM_NAME_INVALID: 'Names are 1 to 255 letters, digits and . _ - / : and begin with a letter, a digit or _.',
   RECORDS_LOST: 'Give --partial to accept the result without those records. `logboom status` lists them.',
   RECORD_TRIMMED:
     'Retention has deleted those records. Read without --from and --page-token to start at the oldest record.',

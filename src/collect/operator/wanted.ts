@@ -92,8 +92,8 @@ export function desiredStateOf(resource: Resource, group: string): DesiredState 
     lumberjack: onlyContainers,
   });
   const inNamespace = (field: ConfigField): string => {
-    if (!/^[a-z0-9][a-z0-9._-]{0,149}$/.test(field.text()))
-      field.refuseValue('is not a name: use up to 150 of a-z, 0-9 and . _ -, with a letter or digit first');
+    if (!/^[a-z0-9_][a-z0-9._-]{0,149}$/.test(field.text()))
+      field.refuseValue('is not a name: use up to 150 of a-z, 0-9 and . _ -, with a letter, a digit or _ first');
     return `${topicPrefix}${namespace}.${field.text()}`;
   };
   const topic = inNamespace(spec.topic ?? new ConfigField(name, ['metadata', 'name']));

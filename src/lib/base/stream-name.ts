@@ -1,11 +1,12 @@
 import { LogboomError } from './errors.js';
 import { encodeUtf8 } from './bytes.js';
+import { requireFeatureLevel, sixthFeatureLevel } from './feature-level.js';
 import { shardName, topicOfStream } from './shards.js';
 
 export const streamNameBytesMax: number = 255;
 
-/** Allows letters of any script, combining marks, digits and `. _ - / :`. The first character must be a letter or digit. */
-const allowedName = /^[\p{L}\p{Nd}][\p{L}\p{M}\p{Nd}._\-/:]*$/u;
+/** Allows letters of any script, combining marks, digits and `. _ - / :`. The first character must be a letter, a digit or `_`. */
+const allowedName = /^[\p{L}\p{Nd}_][\p{L}\p{M}\p{Nd}._\-/:]*$/u;
 
 /**
  * Only the leader and clients may call this. Apply does not validate names, because the set of letters depends on the
@@ -36,7 +37,7 @@ export function validateStreamName(name: string, bytesMax = streamNameBytesMax):
   if (!allowedName.test(name)) {
     throw new LogboomError(
       'STREAM_NAME_INVALID',
-      `A stream name consists of letters, digits and . _ - / : and begins with a letter or digit; ${JSON.stringify(name)} does not.`,
+      `A stream name consists of letters, digits and . _ - / : and begins with a letter, a digit or _; ${JSON.stringify(name)} does not.`,
       { facts: { name } },
     );
   }
@@ -54,4 +55,9 @@ export function validateTopicName(name: string, shards: number): void {
     `The name of a topic of ${shards} shards has at most ${bytesMax} bytes, to leave room for ${suffix}; this one has ${bytes}.`,
     { facts: { bytes, bytes_max: bytesMax } },
   );
+}
+
+/** Earlier releases refuse a name that begins with `_`, also in a read. @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
+export function requireNameLevel(name: string, level: number): void {
+  if (name.startsWith('_')) requireFeatureLevel('a name that begins with _', sixthFeatureLevel, level);
 }

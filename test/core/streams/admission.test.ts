@@ -6,6 +6,7 @@ import {
   createStreamCommand,
   defaultStreamsLimits,
   deleteStreamCommand,
+  encodeCommand,
   listStreams,
   requireEpoch,
   slotOf,
@@ -39,7 +40,7 @@ describe('stream names', () => {
     '',
     '.a',
     '-a',
-    '_a',
+    '@a',
     '/a',
     ':a',
     'a b',
@@ -54,6 +55,16 @@ describe('stream names', () => {
     '\u0301a',
   ])('%j is none', (name) => {
     expect(reasonOf(() => validateStreamName(name))).toBe('STREAM_NAME_INVALID');
+  });
+
+  test('one that begins with _ is stored from feature level 6 on', () => {
+    const config = { retentionAgeMs: 0, retentionBytes: 0 };
+    const command = createStreamCommand({ name: '_a', config, fencingToken: '', ifNotExists: false }, 1, limits);
+    const sharding = { topicId: 1, revision: 1, shardCount: 1, plannedShards: 2, isDeleting: false };
+    for (const each of [command, { ...command, type: 'create-shard', sharding } as const]) {
+      const reasons = [5, 6].map((featureLevel) => reasonOf(() => encodeCommand(each, { timeMs: 1, featureLevel })));
+      expect(reasons).toEqual(['FEATURE_LEVEL_UNSUPPORTED', 'accepted']);
+    }
   });
 
   test('slots: CRC-32 of the UTF-8 bytes, never to be changed', () => {

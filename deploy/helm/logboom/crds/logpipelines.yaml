@@ -35,7 +35,7 @@ spec:
                 topic:
                   description: The records go to the topic k8s.NAMESPACE.TOPIC. By default it is the name of the resource.
                   type: string
-                  pattern: '^[a-z0-9][a-z0-9._-]{0,149}$'
+                  pattern: '^[a-z0-9_][a-z0-9._-]{0,149}$'
                 shards:
                   description: The topic has at least so many shards.
                   type: integer
@@ -60,7 +60,7 @@ spec:
                 consumerGroup:
                   description: Creates the consumer group k8s.NAMESPACE.NAME at the oldest record of the topic.
                   type: string
-                  pattern: '^[a-z0-9][a-z0-9._-]{0,149}$'
+                  pattern: '^[a-z0-9_][a-z0-9._-]{0,149}$'
                 containers:
                   description: By default, stdout and stderr of all containers of the namespace. In values, * stands for any text.
                   type: object

@@ -13,6 +13,7 @@ import {
   sixthFeatureLevel,
   thirdFeatureLevel,
 } from '../../../lib/base/feature-level.js';
+import { requireNameLevel } from '../../../lib/base/stream-name.js';
 import { readCommandHeader, type HeaderField, type HeaderReader } from '../../../lib/base/header-reader.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { appendType, appendVersion, decodeAppend, encodeAppend } from './append.js';
@@ -67,6 +68,8 @@ export function encodeCommand(
   stamp: { readonly timeMs: number; readonly featureLevel?: number | undefined },
 ): Uint8Array {
   requireFeatureLevel(command.type, sinceFeatureLevels[command.type], stamp.featureLevel ?? firstFeatureLevel);
+  if (command.type === 'create-stream' || command.type === 'create-shard')
+    requireNameLevel(command.name, stamp.featureLevel ?? firstFeatureLevel);
   if (command.type === 'append' && command.codec === Codec.zstdLabels) {
     requireFeatureLevel('a batch with labels', secondFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
   }

@@ -5,6 +5,7 @@ import { requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../.
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { systemStreams } from '../../../lib/base/shards.js';
+import { requireNameLevel } from '../../../lib/base/stream-name.js';
 import type { CheckedPipeline, NewPipeline } from '../../pipelines/central.js';
 import { redactionOf } from '../../pipelines/redaction.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/agents.js';
@@ -64,6 +65,8 @@ export class AgentMethods {
     // An older leader would hand the pipeline to agents that cannot mask.
     if (checked.some(({ definition }) => redactionOf(definition) !== undefined))
       requireFeatureLevel('a pipeline with drop or mask', thirdFeatureLevel, this.#parts.featureLevel());
+    for (const { definition } of checked)
+      requireNameLevel((JSON.parse(definition) as { topic: string }).topic, this.#parts.featureLevel());
     const changes = await this.#change(context, (history, stamp) => {
       const plan = history.apply(checked, stamp);
       return dryRun ? { ...plan, edits: new Map() } : plan;

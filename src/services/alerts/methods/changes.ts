@@ -1,6 +1,7 @@
 /** Implements ApplyRuleGroups and DeleteRuleGroups, on the node that leads `@alerts`. */
 import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
+import { requireNameLevel } from '../../../lib/base/stream-name.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { CallContext } from '../../../server/api/index.js';
 import { topicsToList } from '../evaluation/log-rules.js';
@@ -35,6 +36,8 @@ export async function applyRuleGroups(
   for (const { fifthLevelSyntax } of groups.flatMap(({ analyses }) => analyses))
     if (fifthLevelSyntax !== undefined)
       requireFeatureLevel(`a rule with ${fifthLevelSyntax}`, fifthFeatureLevel, parts.featureLevel());
+  for (const topic of groups.flatMap(({ analyses }) => analyses.flatMap(({ topics }) => topics)))
+    requireNameLevel(topic, parts.featureLevel());
   if (given.some(({ rules }) => rules.some(({ record }) => record)))
     requireFeatureLevel('a recording rule', fourthFeatureLevel, parts.featureLevel());
   const application = { namespace, groups, replace, author: caller.name ?? '', starts: {} };

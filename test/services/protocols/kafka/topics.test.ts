@@ -56,7 +56,12 @@ test('Metadata names the node, its topics and their new shards, and creates topi
     '@groups': 'error 3',
     '': 'error 17',
   });
-  expect(await topicsOf(client, ['new', 'a/b', '__x'], true)).toEqual({ new: 2, 'a/b': 'error 17', __x: 'error 17' });
+  expect(await topicsOf(client, ['new', 'a/b', '-x', '__consumer_offsets'], true)).toEqual({
+    new: 2,
+    'a/b': 'error 17',
+    '-x': 'error 17',
+    __consumer_offsets: 'error 17',
+  });
   await node.api.call('UpdateTopic', { name: 'web', shards: 5 }, {});
   expect(await topicsOf(client, null)).toEqual({ new: 2, web: 5 });
 });

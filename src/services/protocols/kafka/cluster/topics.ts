@@ -19,17 +19,22 @@ export interface KafkaClusterParts extends KafkaParts {
  * Returns whether both Kafka and Logboom allow the name. A topic with another name, such as `app/web`, is served to a
  * client that asks for it. It is not listed, because tools rely on Kafka's rule, and not created.
  */
-const isKafkaName = (name: string): boolean => /^[A-Za-z0-9][\w.-]{0,248}$/.test(name);
+const isKafkaName = (name: string): boolean => /^\w[\w.-]{0,248}$/.test(name);
+
+/** A tool that reads one of these, such as a monitor of lag, would create it, and then wait for records that never come. */
+const kafkasOwnTopics = ['__cluster_metadata', '__consumer_offsets', '__share_group_state', '__transaction_state'];
 
 /** @throws LogboomError STREAM_NAME_INVALID */
 export function requireKafkaName(name: string): void {
   if (!isKafkaName(name)) throw invalidName();
+  if (kafkasOwnTopics.includes(name))
+    throw new LogboomError('STREAM_NAME_INVALID', `${name} is internal to Kafka, and Logboom has no such topic`);
 }
 
 function invalidName(): LogboomError {
   return new LogboomError(
     'STREAM_NAME_INVALID',
-    'a topic name has 1 to 249 ASCII letters, digits and . _ - and begins with a letter or digit',
+    'a topic name has 1 to 249 ASCII letters, digits and . _ - and begins with a letter, a digit or _',
   );
 }
 
