@@ -42,6 +42,8 @@ export interface StreamInfo {
   readonly protected?: boolean;
   /** Whether the topic keeps every record, and takes no retention; `client.topics.update` changes that. */
   readonly keepAll?: boolean;
+  /** The configs that Kafka clients have set on the topic. Only its first shard has them. */
+  readonly kafkaConfigs?: string;
   /** Whether it was deleted, and stays hidden until its recovery is finished. Only a listing shows such a stream. */
   readonly recovering?: boolean | undefined;
   /**

@@ -41,6 +41,8 @@ export interface TopicInfo {
   readonly protected?: boolean;
   /** The topic keeps every record, and takes no retention. Kafka clients see `cleanup.policy=compact`. */
   readonly keepAll?: boolean;
+  /** The configs that Kafka clients have set, as `name=value` with spaces between. They change no other setting. */
+  readonly kafkaConfigs?: string;
   /** Whether the topic's deletion has begun; `delete` finishes it. Only `list` shows such a topic. */
   readonly deleting: boolean;
   /** The shards, in order of their index. A shard can be missing only in the result of `list`. */
@@ -65,6 +67,8 @@ export interface UpdateTopicOptions extends CallOptions, LocalLimits {
   readonly protected?: boolean | undefined;
   /** See TopicInfo. It needs feature level 5, and a retention of 0. */
   readonly keepAll?: boolean | undefined;
+  /** See TopicInfo. They need feature level 6, and an empty text removes them. */
+  readonly kafkaConfigs?: string | undefined;
 }
 
 /**

@@ -4,7 +4,13 @@
  *
  * Every command loads this file, so it imports no library.
  */
-import { fifthFeatureLevel, requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from './feature-level.js';
+import {
+  fifthFeatureLevel,
+  requireFeatureLevel,
+  secondFeatureLevel,
+  sixthFeatureLevel,
+  thirdFeatureLevel,
+} from './feature-level.js';
 
 /** The value of each kind that means "not set". A change removes a setting by giving this value. */
 const unsetValues = { duration: 0, size: 0, rate: 0, boolean: false, text: '' };
@@ -46,6 +52,7 @@ const features = {
   rateLimit: { level: thirdFeatureLevel, subject: "a topic's rate limit", noun: 'rate limit' },
   protection: { level: fifthFeatureLevel, subject: "a topic's protection", noun: 'protection' },
   keepAll: { level: fifthFeatureLevel, subject: 'a topic that keeps every record', noun: 'keep-all setting' },
+  kafkaConfigs: { level: sixthFeatureLevel, subject: "storing Kafka's configs", noun: 'Kafka configs' },
 } satisfies Record<string, Feature>;
 
 /** The keys are the names in the client and in the generated proto types. JSON output has the settings in this order. */
@@ -166,6 +173,18 @@ export const topicSettings = {
     kafkaConfig: undefined,
     operatorKey: undefined,
   },
+  kafkaConfigs: {
+    kind: 'text',
+    description:
+      'The [configs that Kafka clients have set](../send/kafka.md#topic-configs), as `name=value` with spaces between. They are stored to be read back, and change no other setting.',
+    feature: features.kafkaConfigs,
+    isOptional: true,
+    isForStreams: false,
+    flag: '--kafka-configs <text>',
+    flagHelp: 'what Kafka clients read back, as name=value with spaces between; it is only stored; none removes it',
+    kafkaConfig: undefined,
+    operatorKey: undefined,
+  },
 } as const satisfies Record<string, TopicSetting>;
 
 type Table = typeof topicSettings;
@@ -230,6 +249,9 @@ export const shortensRetention = (before: TopicSettings, change: TopicSettings):
 /** Returns whether the settings both keep every record and limit the retention, which no topic may. */
 export const contradictsKeepAll = (settings: TopicSettings): boolean =>
   settings.keepAll === true && retentionNames.some((name) => settings[name]);
+
+/** Every listing of topics carries their Kafka configs. */
+export const kafkaConfigsBytesMax = 8192;
 
 /** Returns the snake_case name that a field has in proto/ and in the HTTP API. */
 export const protoFieldOf = (name: string): string => name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);

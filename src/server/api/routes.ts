@@ -9,7 +9,12 @@ import {
 } from '../../lib/base/feature-level.js';
 import { asPartitionId } from '../../lib/base/ids.js';
 import { systemStreams, type SystemStream } from '../../lib/base/shards.js';
-import { optionalSettingNames, requireSettingLevel, requireSettingLevels } from '../../lib/base/topic-settings.js';
+import {
+  kafkaConfigsBytesMax,
+  optionalSettingNames,
+  requireSettingLevel,
+  requireSettingLevels,
+} from '../../lib/base/topic-settings.js';
 import { metadataPartition } from '../cluster/index.js';
 import { methods, type Method, type MethodName } from '../../lib/proto/methods.js';
 import { checkpointPageBytesMax, type ConfigChange } from '../../core/streams/index.js';
@@ -65,6 +70,11 @@ type Configuring = ConfigChange | { readonly config: ConfigChange | undefined };
 
 const configOf = (request: Configuring): ConfigChange | undefined => ('config' in request ? request.config : request);
 
+function requireKafkaConfigs(text: string): void {
+  if (text.length <= kafkaConfigsBytesMax && /^[ -~]*$/.test(text)) return;
+  throw invalidField('kafka_configs', `kafka_configs has at most ${kafkaConfigsBytesMax} printable ASCII characters.`);
+}
+
 /** Checks the time setting and the limits here, before `route` passes the request on. */
 export const checkingConfig =
   <Request extends Configuring>(route: Route<Request>): Route<Request> =>
@@ -72,6 +82,7 @@ export const checkingConfig =
   async (bytes, context) => {
     const change = configOf(request);
     requireTimeSetting(change, services.featureLevel());
+    requireKafkaConfigs(change?.kafkaConfigs ?? '');
     services.localLimits.require(change);
     requireSettingLevels(change, optionalSettingNames, services.featureLevel());
     return route(services, name, local, request)(bytes, context);

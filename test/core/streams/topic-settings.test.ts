@@ -26,7 +26,7 @@ describe.each(topicSettingNames)('%s', (name) => {
 
   test('is set, kept by other changes, and removed', () => {
     expect(config).toStrictEqual({ ...unset, [name]: samples[kind] });
-    expect(isSameConfig(config, unset)).toBe(false);
+    expect(isSameConfig(config, unset)).toBe(name === 'kafkaConfigs');
     expect(changedConfig(config, {})).toStrictEqual(config);
     expect(changedConfig(config, removal)).toStrictEqual(unset);
   });
@@ -55,7 +55,8 @@ describe.each(topicSettingNames)('%s', (name) => {
   test("is stored in the stream's value", () => {
     const positions = { firstSeq: 0, nextSeq: 0, bytesBefore: 0, bytesThrough: 0, lastAppendMs: 0, producerCount: 0 };
     const value = { name: 'web', epoch: 1, createdMs: 1, config, fencingToken: '', forks: [], ...positions };
-    expect(decodeStreamValue(encodeStreamValue(value))).toStrictEqual(value);
+    for (const each of [value, { ...value, recovery: { belowSeq: 3, beganMs: 2, manifest: 'm' } }])
+      expect(decodeStreamValue(encodeStreamValue(each))).toStrictEqual(each);
   });
 });
 

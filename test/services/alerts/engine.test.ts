@@ -353,6 +353,15 @@ test('a rule with field() needs feature level 5', async () => {
   await expect(world.apply(rules)).resolves.toEqual([]);
 });
 
+test('a rule on a topic whose name begins with _ needs feature level 6', async () => {
+  const world = new AlertWorld();
+  const rules = [{ alert: 'A', expr: '{topic="_schemas"}' }];
+  world.featureLevel = 5;
+  await expect(world.apply(rules)).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
+  world.featureLevel = 6;
+  await expect(world.apply(rules)).resolves.toBeDefined();
+});
+
 test('a rule that release 0.3.0 cannot parse needs feature level 4', async () => {
   const world = new AlertWorld();
   const rules = [{ alert: 'A', expr: '{} | status="502" or __line__ =~ anywhere "timeout"' }];

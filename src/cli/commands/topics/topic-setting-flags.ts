@@ -76,6 +76,8 @@ const presentations: { readonly [Name in TopicSettingName]: Presentation<TopicSe
     fromText: (state) => state === 'on',
     rows: ({ keepAll }) => (keepAll ? [['keep all', 'on; Kafka clients see "compact", but nothing is freed']] : []),
   },
+  // Some of them may be outdated by the other settings, so only the JSON output has them.
+  kafkaConfigs: { fromText: emptyIfNone, rows: () => [] },
 };
 
 /** All settings, in the order in which the command line shows them. */

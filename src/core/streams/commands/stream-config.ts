@@ -19,18 +19,21 @@ export function changedConfig(config: StreamConfig, change: ConfigChange): Strea
   return { retentionAgeMs, retentionBytes, ...withoutUnset({ ...others, rateShares }) };
 }
 
-/** Treats an absent field as equal to 0, false or an empty text. */
+/**
+ * Treats an absent field as equal to 0, false or an empty text. Kafka's configs do not count, because they change nothing, and a
+ * program that repeats the creation of a topic does not name them.
+ */
 export function isSameConfig(left: StreamConfig, right: StreamConfig): boolean {
-  const names = [...topicSettingNames, 'rateShares'] as const;
+  const names = [...topicSettingNames.filter((name) => name !== 'kafkaConfigs'), 'rateShares'] as const;
   return names.every((name) => (left[name] || undefined) === (right[name] || undefined));
 }
 
-type GroupedField = Exclude<keyof LaterConfigFields, 'protected' | 'keepAll'>;
+type GroupedField = Exclude<keyof LaterConfigFields, 'protected' | 'keepAll' | 'kafkaConfigs'>;
 
 /**
  * The optional fields of a header, in their stored order, each with the first setting of its group. A group is written whole, and
- * needs the feature level of that setting. The mark of an automatic creation follows them, then the protection, and then `keepAll`.
- * The last field is `hasUid` in a creation, and `askedShards` in an update.
+ * needs the feature level of that setting. The mark of an automatic creation follows them, then the protection, `keepAll` and
+ * Kafka's configs. The last field is `hasUid` in a creation, and `askedShards` in an update.
  */
 const groupOfField: Readonly<Record<GroupedField, TopicSettingName>> = {
   indexDisabled: 'indexDisabled',
@@ -57,7 +60,18 @@ export function encodeOptionalConfig(command: StreamsCommand, level: number): re
   const last = 'config' in command ? command.hasUid : 'askedShards' in command ? command.askedShards : undefined;
   if (last !== undefined) {
     requireFeatureLevel("a topic's uid and asked shards", sixthFeatureLevel, level);
-    return [...grouped, isAutomatic, change.protected ?? null, change.keepAll ?? null, last];
+    return [
+      ...grouped,
+      isAutomatic,
+      change.protected ?? null,
+      change.keepAll ?? null,
+      change.kafkaConfigs ?? null,
+      last,
+    ];
+  }
+  if (change.kafkaConfigs !== undefined) {
+    requireSettingLevel('kafkaConfigs', level);
+    return [...grouped, isAutomatic, change.protected ?? null, change.keepAll ?? null, change.kafkaConfigs];
   }
   if (change.keepAll !== undefined) {
     requireSettingLevel('keepAll', level);
@@ -92,7 +106,8 @@ export function withOptionalConfig(command: StreamsCommand, header: HeaderReader
   const isAutomatic = !header.isAtEnd && header.boolean();
   const isProtected = header.isAtEnd ? undefined : header.optionalBoolean();
   const keepAll = header.isAtEnd ? undefined : header.optionalBoolean();
-  const change: LaterConfigFields = { ...grouped, protected: isProtected, keepAll };
+  const kafkaConfigs = header.isAtEnd ? undefined : header.optionalText();
+  const change: LaterConfigFields = { ...grouped, protected: isProtected, keepAll, kafkaConfigs };
   if (command.type === 'update-shard' && !header.isAtEnd)
     return { ...command, ...change, askedShards: header.integer() };
   if (!('config' in command)) return { ...command, ...change };

@@ -33,8 +33,8 @@ const keepAllVersion = 11;
 /** The layout for a stream that has got deleted records back; since feature level 6. It is version 11, then the recovery. */
 const recoveredVersion = 12;
 /**
- * The layout for a first shard with a uid or asked shards; since feature level 6. It is version 11, then a flag that says whether
- * the recovery follows, then these two numbers.
+ * The layout for a first shard with a uid, asked shards or Kafka's configs; since feature level 6. It is version 11, then a flag that
+ * says whether the recovery follows, then these three.
  */
 const identifiedVersion = 13;
 /** The layout for a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
@@ -238,16 +238,17 @@ const versionOfSetting: Readonly<Record<TopicSettingName, number>> = {
   rateLimit: limitedVersion,
   protected: protectedVersion,
   keepAll: keepAllVersion,
+  kafkaConfigs: identifiedVersion,
 };
 
 /** Returns the oldest version that can hold the value. */
 function layoutOf(value: StreamValue): number {
   const { config, sharding, forks, isAutomatic, isClosed, isKeyed, recovery } = value;
   if (value.topicUid || value.askedShards) return identifiedVersion;
-  if (recovery !== undefined) return recoveredVersion;
   let layout = sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
   if (isAutomatic || isClosed) layout = flaggedVersion;
   if (isKeyed) layout = keyedVersion;
+  if (recovery !== undefined) layout = recoveredVersion;
   for (const name of topicSettingNames) if (config[name]) layout = Math.max(layout, versionOfSetting[name]);
   return layout;
 }
@@ -271,7 +272,8 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   if (layout >= identifiedVersion) flags.push(recovery !== undefined);
   const manifest = encodeUtf8(recovery?.manifest ?? '');
   const recoveryBytes = recovery === undefined ? 0 : 16 + textBytes(manifest);
-  const topicBytes = layout >= identifiedVersion ? 12 : 0;
+  const kafkaConfigs = encodeUtf8(value.config.kafkaConfigs ?? '');
+  const topicBytes = layout >= identifiedVersion ? 12 + textBytes(kafkaConfigs) : 0;
   const writer = new LayoutWriter(layout, length + flags.length + recoveryBytes + topicBytes)
     .uint64(value.epoch)
     .uint64(value.createdMs)
@@ -297,7 +299,11 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   for (const limit of limits) writer.uint64(limit);
   for (const flag of flags) writer.uint8(Number(flag === true));
   if (recovery !== undefined) writer.uint64(recovery.belowSeq).uint64(recovery.beganMs).text(manifest);
-  if (layout >= identifiedVersion) writer.uint64(value.topicUid ?? 0).uint32(value.askedShards ?? 0);
+  if (layout >= identifiedVersion)
+    writer
+      .uint64(value.topicUid ?? 0)
+      .uint32(value.askedShards ?? 0)
+      .text(kafkaConfigs);
   return writer.finish();
 }
 
@@ -343,10 +349,11 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const hasRecovery = layout >= identifiedVersion ? decodeFlag(reader) : layout === recoveredVersion;
   const recovered = hasRecovery && { recovery: decodeRecovery(reader) };
   const [topicUid, askedShards] = layout >= identifiedVersion ? [reader.uint64(), reader.uint32()] : [0, 0];
+  const kafka = layout >= identifiedVersion && withoutUnset({ kafkaConfigs: reader.text() });
   reader.end();
   return {
     ...value,
-    config: { ...config, ...protection, ...keeping },
+    config: { ...config, ...protection, ...keeping, ...kafka },
     forks,
     ...sharded,
     ...flags,
@@ -367,7 +374,7 @@ function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<Lat
   const timeZone = reader.text();
   const [localAgeMs, localBytes] = layout >= tieredVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
   const [rateLimit, rateShares] = layout >= limitedVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
-  return withoutUnset<Omit<LaterConfigFields, 'protected' | 'keepAll'>>({
+  return withoutUnset<Omit<LaterConfigFields, 'protected' | 'keepAll' | 'kafkaConfigs'>>({
     indexDisabled,
     time,
     timeZone,

@@ -88,7 +88,9 @@ export class ShardSync {
     const first = await this.#streams.newest(topic, signal);
     if (first?.sharding === undefined) return noPlan;
     const { isDeleting, ...sharding } = first.sharding;
-    if (!isDeleting) return { ...noPlan, ...sharding, config: configMessage(first.config) };
+    // Kafka's configs are long, and are read only from the first shard.
+    const config = configMessage({ ...first.config, kafkaConfigs: undefined });
+    if (!isDeleting) return { ...noPlan, ...sharding, config };
     // The mark has the epoch in which the deletion began. A restore since then may have brought shards of a later topic.
     if (sharding.topicId === first.epoch) return { ...noPlan, sparesRestoredShards: false };
     return { ...noPlan, deletedTopicIds: topicIdsOf(first) };

@@ -1,5 +1,6 @@
 /** What Kafka's tools change and show: configs, the start of a partition, offsets and sizes. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { offsetDelete } from '../../../../src/services/protocols/kafka/groups/messages.js';
 import { deleteRecordsApi } from '../../../../src/services/protocols/kafka/records/messages.js';
@@ -94,7 +95,7 @@ test('AlterConfigs replaces the retention, and IncrementalAlterConfigs changes w
 
 /** The values of `local.retention.bytes`, `local.retention.ms` and `remote.storage.enable`. */
 const tierValuesOf = (configs: readonly { name: string; value: string | null }[] | null): string =>
-  (configs ?? []).flatMap(({ name, value }) => (/^(local|remote)\./.test(name) ? [value] : [])).join(' ');
+  (configs ?? []).flatMap(({ name, value }) => (/^(local|remote\.storage)\./.test(name) ? [value] : [])).join(' ');
 
 test("Kafka's configs of tiered storage set the local limits", async () => {
   const flags = [`--snapshots-repository=${await temporaryDirectory()}`, '--new-topics-local-bytes=9B'];
@@ -107,10 +108,11 @@ test("Kafka's configs of tiered storage set the local limits", async () => {
   };
   for (const validateOnly of [true, false]) {
     expect(await created('plain', {}, validateOnly)).toBe('9 -2 true');
-    expect(await created('off', { [enable]: 'false', [age]: '5' }, validateOnly)).toBe('-2 -2 false');
+    expect(await created('off', { [enable]: 'false', [age]: '5' }, validateOnly)).toBe('-2 5 false');
     expect(await created('web', { [enable]: 'true', [age]: '5', [bytes]: '-2' }, validateOnly)).toBe('-2 5 true');
   }
   expect((await node.api.call('GetTopic', { name: 'web' }, {})).topic?.config).toMatchObject({ localAgeMs: 5 });
+  expect((await node.api.call('GetTopic', { name: 'off' }, {})).topic?.config?.localAgeMs).toBeUndefined();
 
   const after = async (...changes: Change[]): Promise<string> => {
     const errorCode = await alter(client, changes);
@@ -119,37 +121,38 @@ test("Kafka's configs of tiered storage set the local limits", async () => {
   };
   expect(await after([bytes, '700', set], ['retention.ms', '1', set])).toBe('0: 700 5 true');
   expect(await after([enable, 'true', set])).toBe('0: 700 5 true');
-  expect(await after([age, '-1', set])).toBe('0: 700 -2 true');
-  expect(await after([age, '-3', set])).toBe(`${ErrorCode.invalidConfig}: 700 -2 true`);
-  expect(await after([enable, 'yes', set])).toBe(`${ErrorCode.invalidConfig}: 700 -2 true`);
-  expect(await after([bytes, null, remove])).toBe('0: -2 -2 false');
+  expect(await after([age, '-1', set])).toBe('0: 700 -1 true');
+  expect(await after([age, '-3', set])).toBe(`${ErrorCode.invalidConfig}: 700 -1 true`);
+  expect(await after([enable, 'yes', set])).toBe(`${ErrorCode.invalidConfig}: 700 -1 true`);
+  expect(await after([bytes, null, remove], [age, null, remove])).toBe('0: -2 -2 true');
+  expect(await after([enable, null, remove])).toBe('0: -2 -2 false');
   expect(await after([enable, 'true', set])).toBe('0: -2 -2 true');
   expect(await after([enable, 'false', set])).toBe('0: -2 -2 false');
-  expect(await after([age, '0'])).toBe('0: -2 1 true');
+  expect(await after([age, '0'])).toBe('0: -2 0 true');
   expect(await after([enable, 'true'], [age, '-2'], [bytes, '-2'])).toBe('0: -2 -2 true');
   expect(await after(['retention.ms', '9000'])).toBe('0: -2 -2 false');
 });
 
 // The tiered run has one.
-test.skipIf(isTieredRun)('without a repository, tiered storage can only be off', async () => {
-  const { node, connect } = await startKafkaNode();
-  await node.api.call('CreateTopic', { name: 'web' }, {});
+test.skipIf(isTieredRun)('without a repository, the configs of tiered storage are only stored', async () => {
+  const warn = vi.fn();
+  const { node, connect } = await startKafkaNode([], undefined, {
+    logger: {
+      ...noLogger,
+      warn,
+      child() {
+        return this;
+      },
+    },
+  });
   const client = await connect();
-  for (const validateOnly of [true, false]) {
-    for (const [name, value] of Object.entries({ 'remote.storage.enable': 'true', 'local.retention.ms': '5' })) {
-      expect(await alter(client, [[name, value, set]], {}, validateOnly)).toBe(ErrorCode.invalidConfig);
-      const topics = [{ name: 'new', configs: [{ name, value }] }];
-      expect((await client.call(createTopics, { topics, validateOnly })).topics).toMatchObject([
-        { errorCode: ErrorCode.invalidConfig, errorMessage: expect.stringContaining('snapshots.repository') as string },
-      ]);
-    }
-  }
-  expect(
-    await alter(client, [
-      ['remote.storage.enable', 'false'],
-      ['local.retention.ms', '-2'],
-    ]),
-  ).toBe(0);
+  const configs = [{ name: 'remote.storage.enable', value: 'true' }];
+  await client.call(createTopics, { topics: [{ name: 'web', configs }] });
+  for (let round = 0; round < 2; round++) expect(await alter(client, [['local.retention.ms', '5', set]])).toBe(0);
+  const { results } = await client.call(describeConfigs, { resources: [{ resourceType: 2, resourceName: 'web' }] });
+  expect(tierValuesOf(results[0]!.configs)).toBe('-2 5 true');
+  expect((await node.api.call('GetTopic', { name: 'web' }, {})).topic?.config?.localAgeMs).toBeUndefined();
+  expect(warn.mock.calls.filter(([text]) => /only stored.*snapshots.repository/.test(text as string))).toHaveLength(2);
 });
 
 test('DeleteRecords deletes whole batches of one partition, and DescribeLogDirs shows what is left', async () => {

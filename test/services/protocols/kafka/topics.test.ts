@@ -103,7 +103,7 @@ test.each([
   [5, '3'],
 ])('min.insync.replicas of %i replicas is their majority', (replicas, value) => {
   const configs = configsOf(
-    { limits: { batchBytes: 1, recordBytes: 1 }, newTopics: {} } as Configuration,
+    { limits: { batchBytes: 1, recordBytes: 1 }, newTopics: {}, snapshots: {} } as Configuration,
     'web',
     replicas,
   );
@@ -141,7 +141,7 @@ test('a topic is created, described, grown and deleted', async () => {
     {
       resourceName: 'web',
       configs: [
-        { name: 'retention.bytes', value: '-1', configSource: 5 },
+        { name: 'retention.bytes', value: '-1', configSource: 1 },
         { name: 'retention.ms', value: '60000', configSource: 1 },
       ],
     },
@@ -211,7 +211,12 @@ test('CreateTopics refuses what it cannot do, and says why', async () => {
     [{ numPartitions: 0 }, ErrorCode.invalidPartitions, 'at least 1'],
     [{ numPartitions: 257 }, ErrorCode.invalidPartitions, 'limited to 256'],
     [{ replicationFactor: 0 }, ErrorCode.invalidReplicationFactor, 'at least 1'],
-    [{ assignments: [{ brokerIds: [1] }] }, ErrorCode.invalidReplicaAssignment, 'places replicas itself'],
+    [{ configs: [{ name: 'compression.type', value: 'zip' }] }, ErrorCode.invalidConfig, 'one of producer'],
+    [
+      { numPartitions: 2, assignments: [{ brokerIds: [1] }] },
+      ErrorCode.invalidReplicaAssignment,
+      'places replicas itself',
+    ],
     [{ name: 'a:b' }, ErrorCode.invalidTopic, 'ASCII letters'],
   ] as const;
   const topics = cases.map(([topic], index) => ({ name: `topic-${index}`, ...topic }));

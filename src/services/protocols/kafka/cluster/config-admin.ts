@@ -2,12 +2,12 @@
 import { shortensRetention } from '../../../../lib/base/topic-settings.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler, type Handler, type KafkaCall } from '../wire/handler.js';
+import { allSettingsOf, changedSettingsOf, warnOfIdleConfigs, type KafkaConfigChange } from './config-changes.js';
 import { alterConfigs, describeConfigs, incrementalAlterConfigs } from './messages.js';
-import { requireRepository } from './tier-configs.js';
-import { brokerConfigsOf, configsOf, changedSettingsOf, allSettingsOf } from './topic-configs.js';
+import { brokerConfigsOf, configsOf } from './topic-configs.js';
 import { eachTopic, findTopic, requireAdmin, topicErrorOf, type KafkaClusterParts } from './topics.js';
 import type { RequestContext } from '../../../../server/api/for-protocols.js';
-import type { KafkaConfigChange, ConfigEntry, KafkaSettings } from './topic-configs.js';
+import type { ConfigEntry } from './topic-configs.js';
 
 const resourceTypes = { topic: 2, broker: 4 };
 
@@ -83,7 +83,7 @@ async function alter(
   parts: KafkaClusterParts,
   { resources, validateOnly }: Alteration,
   call: KafkaCall,
-  changeOf: (configs: readonly KafkaConfigChange[], present: KafkaSettings) => KafkaSettings,
+  changeOf: typeof allSettingsOf,
 ): Promise<{ responses: Resource[] }> {
   const counts = new Map<string, number>();
   for (const key of resources.map(keyOf)) counts.set(key, (counts.get(key) ?? 0) + 1);
@@ -99,11 +99,12 @@ async function alter(
     if (counts.get(keyOf(resource)) !== 1)
       throw new KafkaRefusal(ErrorCode.invalidRequest, 'name each topic only once');
     const { config } = await findTopic(parts, name, call.context);
-    const change = changeOf(configs, config ?? {});
-    requireRepository(parts.configuration, change);
+    const change = changeOf(parts, configs, config ?? {});
     if (validateOnly && config?.protected && shortensRetention(config, change))
       throw new KafkaRefusal(ErrorCode.policyViolation, `topic ${name} is protected against a shorter retention`);
-    if (!validateOnly) await parts.api.call('UpdateTopic', { name, ...change }, call.context);
+    if (validateOnly) return {};
+    await parts.api.call('UpdateTopic', { name, ...change }, call.context);
+    warnOfIdleConfigs(parts, name, config ?? {}, change);
     return {};
   });
   return { responses };

@@ -1,7 +1,7 @@
 /** The messages about the cluster and its topics. */
 import { array, bool, defineApi, int16, int32, int64, int8, string, uuid } from '../wire/schema.js';
 
-/** Authorized operations are not reported. */
+/** The default says that the client has not asked for its authorized operations. */
 const operations = int32.default(-(2 ** 31));
 
 export const metadata = defineApi({

@@ -5,7 +5,6 @@ import {
   mapSettings,
   type LocalLimitSettings,
 } from '../../../../lib/base/topic-settings.js';
-import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import type { Configuration } from '../../../../server/config/index.js';
 
 export const switchName = 'remote.storage.enable';
@@ -28,7 +27,6 @@ export function shownLimit(limits: LocalLimitSettings, field: keyof LocalLimitSe
  *
  * @param value the switch's value; null if the request deletes it, and undefined if it does not name it
  * @param present the limits that hold where the request names none
- * @throws KafkaRefusal
  */
 export function switched(
   value: string | null | undefined,
@@ -36,15 +34,11 @@ export function switched(
   present: LocalLimitSettings,
 ): LocalLimitSettings {
   if (value === undefined) return named;
-  const word = value?.trim().toLowerCase() ?? 'false';
-  if (word === 'false') return noLimits;
-  if (word !== 'true') throw new KafkaRefusal(ErrorCode.invalidConfig, `${switchName} is true or false`);
+  if (!isOn(value)) return noLimits;
   return isTiered({ ...present, ...named }) ? named : { ...named, localAgeMs: centuryMs };
 }
 
-/** The API checks it too, but is not called if the request is only to be validated. @throws KafkaRefusal */
-export function requireRepository({ snapshots }: Configuration, change: LocalLimitSettings): void {
-  if (!isTiered(change) || snapshots.repository !== '') return;
-  const problem = `${switchName} and local.retention.* need a snapshot repository: set snapshots.repository on every node`;
-  throw new KafkaRefusal(ErrorCode.invalidConfig, problem);
-}
+export const isOn = (value: string | null | undefined): boolean => value?.toLowerCase() === 'true';
+
+/** Without a repository, the configs of tiered storage are only stored. Refusing them would keep MirrorMaker from copying a topic. */
+export const hasRepository = ({ snapshots }: Configuration): boolean => snapshots.repository !== '';

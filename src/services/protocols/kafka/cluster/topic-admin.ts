@@ -7,9 +7,9 @@ import { leavesRetentionOpen, localLimitNames, pickSettings } from '../../../../
 import { defaultRetentionOf, type RequestContext } from '../../../../server/api/for-protocols.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler, type Handler, type KafkaCall } from '../wire/handler.js';
+import { changedSettingsOf, warnOfIdleConfigs } from './config-changes.js';
 import { createPartitions, createTopics, deleteTopics } from './messages.js';
-import { requireRepository } from './tier-configs.js';
-import { changedSettingsOf, configsOf } from './topic-configs.js';
+import { configsOf } from './topic-configs.js';
 import {
   byName,
   eachTopic,
@@ -79,20 +79,19 @@ async function create(
 ): Promise<object> {
   requireKafkaName(name);
   requireAdmin(parts, 'CreateTopic', name, context);
-  requireNoAssignments(assignments);
-  const shards = numPartitions === -1 ? parts.configuration.newTopics.shards : numPartitions;
+  const shards = numPartitions === -1 ? assignments.length || parts.configuration.newTopics.shards : numPartitions;
   requireShardCount(shards, 1);
+  requireAssigned(new Set(assignments.map(({ partitionIndex }) => partitionIndex)).size, shards);
   if (replicationFactor < 1 && replicationFactor !== -1) {
     throw new KafkaRefusal(ErrorCode.invalidReplicationFactor, 'the replication factor is at least 1, or -1');
   }
   await parts.cluster.settings.compare();
   const { newTopics } = parts.cluster.settings.agreed;
   const defaults = pickSettings(newTopics, localLimitNames);
-  const named = changedSettingsOf(configs, defaults);
+  const named = changedSettingsOf(parts, configs, defaults);
   // The default is filled in here, because a request that only validates must report it too.
   const retention = leavesRetentionOpen(named) ? defaultRetentionOf(newTopics, name) : {};
   const config = { ...named, ...retention };
-  requireRepository(parts.configuration, config);
   const wasMissing = await repeat(() => isMissing(parts, name, context));
   // The call is made for an existing topic too, because it finishes a creation that a crash has interrupted.
   const answer = validateOnly
@@ -103,6 +102,7 @@ async function create(
       });
   const isNew = answer?.isNew ?? wasMissing;
   if (!isNew) throw new KafkaRefusal(ErrorCode.topicAlreadyExists, `topic ${name} already exists`);
+  if (!validateOnly) warnOfIdleConfigs(parts, name, {}, config);
   // MirrorMaker leaves out a retention that the source has from its broker, and shows nobody the answer.
   if (!validateOnly && (retention.retentionAgeMs || retention.retentionBytes)) {
     parts.environment.logger.warn(
@@ -130,8 +130,9 @@ async function grow(
   { context, validateOnly, repeat }: ChangeOptions,
 ): Promise<object> {
   requireAdmin(parts, 'UpdateTopic', name, context);
-  requireNoAssignments(assignments ?? []);
-  requireShardCount(count, shardCountOf(await repeat(() => findTopic(parts, name, context))) + 1);
+  const present = shardCountOf(await repeat(() => findTopic(parts, name, context)));
+  requireShardCount(count, present + 1);
+  requireAssigned(assignments?.length ?? 0, count - present);
   if (!validateOnly) await repeat(() => parts.api.call('UpdateTopic', { name, shards: count }, context));
   return {};
 }
@@ -186,11 +187,12 @@ async function isMissing(parts: KafkaClusterParts, name: string, context: Reques
   }
 }
 
-function requireNoAssignments(assignments: readonly unknown[]): void {
-  if (assignments.length === 0) return;
+/** The cluster places replicas itself, so only the number of partitions in an assignment counts. */
+function requireAssigned(assigned: number, added: number): void {
+  if (assigned === 0 || assigned === added) return;
   throw new KafkaRefusal(
     ErrorCode.invalidReplicaAssignment,
-    'the cluster places replicas itself; leave the assignment out',
+    `the assignment has ${assigned} partitions, and ${added} are to be added; leave it out, because the cluster places replicas itself`,
   );
 }
 

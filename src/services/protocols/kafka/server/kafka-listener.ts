@@ -24,6 +24,7 @@ import { listOffsetsHandler } from '../records/list-offsets.js';
 import { initProducerIdHandler, produceHandler } from '../records/produce.js';
 import { FaultLog } from '../wire/fault-log.js';
 import type { Handler, KafkaParts } from '../wire/handler.js';
+import { withAuthorizedOperations } from './authorized-operations.js';
 import { KafkaMetrics } from './kafka-metrics.js';
 import { requestMemory } from './request-memory.js';
 import { KafkaSession } from './session.js';
@@ -38,7 +39,7 @@ export interface KafkaNode {
 
 /** The listener advertises the APIs of these handlers, along with ApiVersions and SASL. */
 function allHandlers(parts: KafkaClusterParts): Handler[] {
-  return [
+  return withAuthorizedOperations(parts, [
     ...metadataHandlers(parts),
     ...topicAdminHandlers(parts),
     ...configHandlers(parts),
@@ -50,7 +51,7 @@ function allHandlers(parts: KafkaClusterParts): Handler[] {
     epochEndsHandler(parts),
     deleteRecordsHandler(parts),
     ...groupHandlers(parts),
-  ];
+  ]);
 }
 
 /** These handlers serve Kafka's classic consumer groups and their offsets. */

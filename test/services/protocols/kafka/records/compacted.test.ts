@@ -24,15 +24,14 @@ test('a compacted topic has no retention, by whichever way it is asked for, and 
     const resources = [{ ...resource, configurationKeys: [policy, 'retention.ms'] }];
     const shown = (await client.call(describeConfigs, { resources })).results[0]!.configs.map(({ value }) => value);
     const { config } = (await node.api.call('GetStream', { name: 'table#1' }, {})).stream!;
-    expect([config?.keepAll ? 'compact' : 'delete', String(config?.retentionAgeMs || -1)]).toEqual(shown);
-    return shown.join(' ');
+    return `${shown.join(' ')} acts as ${config?.keepAll ? 'compact' : 'delete'} ${config?.retentionAgeMs || -1}`;
   };
   const after = async (...changes: [string, string | null, number][]): Promise<string> => {
     const named = changes.map(([name, value, configOperation]) => ({ name, value, configOperation }));
     const { responses } = await client.call(incrementalAlterConfigs, { resources: [{ ...resource, configs: named }] });
     return `${responses[0]?.errorCode}: ${await state()}`;
   };
-  expect(await state()).toBe('compact -1');
+  expect(await state()).toBe('compact 5 acts as compact -1');
 
   await node.api.call('CreateTopic', { name: 'web', config: { retentionAgeMs: 1e9 } }, {});
   const results = await Promise.allSettled([
@@ -46,15 +45,16 @@ test('a compacted topic has no retention, by whichever way it is asked for, and 
   const deleted = await client.call(deleteRecordsApi, deletion);
   expect(deleted.topics[0]?.partitions[0]?.errorCode).toBe(ErrorCode.policyViolation);
 
-  expect(await after(['retention.ms', '9000', set])).toBe('0: compact -1');
-  expect(await after([policy, 'compact', subtract])).toBe(`${ErrorCode.invalidConfig}: compact -1`);
-  expect(await after([policy, 'delete', append], ['retention.ms', '9000', set])).toBe('0: delete 9000');
-  expect(await after([policy, 'compact, delete', set])).toBe('0: delete 9000');
-  expect(await after([policy, 'compact', set])).toBe('0: compact -1');
-  expect(await after([policy, null, remove])).toBe('0: delete -1');
-  expect(await after([policy, 'compact', set])).toBe('0: compact -1');
+  const compact = 'compact 9000 acts as compact -1';
+  expect(await after(['retention.ms', '9000', set])).toBe(`0: ${compact}`);
+  expect(await after([policy, 'compact', subtract])).toBe(`${ErrorCode.invalidConfig}: ${compact}`);
+  expect(await after([policy, 'delete', append])).toBe('0: compact,delete 9000 acts as delete 9000');
+  expect(await after([policy, 'delete, compact', set])).toBe('0: delete,compact 9000 acts as delete 9000');
+  expect(await after([policy, 'compact', set])).toBe(`0: ${compact}`);
+  expect(await after([policy, null, remove], ['retention.ms', null, remove])).toBe('0: delete -1 acts as delete -1');
+  expect(await after([policy, 'compact', set])).toBe('0: compact -1 acts as compact -1');
   await client.call(alterConfigs, { resources: [{ ...resource, configs: [{ name: 'retention.ms', value: '7000' }] }] });
-  expect(await state()).toBe('delete 7000');
+  expect(await state()).toBe('delete 7000 acts as delete 7000');
 });
 
 test('its fetches keep keys, tombstones and headers, omit erased records, and are compressed for new clients', async () => {

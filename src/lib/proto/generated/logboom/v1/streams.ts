@@ -178,7 +178,14 @@ export interface StreamConfig {
    * No retention deletes records, not even that by disk share, and setting one fails with INVALID_ARGUMENT. Kafka clients see this
    * as cleanup.policy=compact, although nothing is compacted. Needs feature level 5.
    */
-  readonly keepAll?: boolean | undefined;
+  readonly keepAll?:
+    | boolean
+    | undefined;
+  /**
+   * The configs that Kafka clients have set, as name=value with spaces between, in up to 8,192 printable ASCII characters. They are
+   * stored to be read back, and change no other setting. Only a topic's first shard has them. Needs feature level 6.
+   */
+  readonly kafkaConfigs?: string | undefined;
 }
 
 export interface Stream {
@@ -241,7 +248,7 @@ export interface Stream {
 }
 
 export interface CreateStreamRequest {
-  /** 1 to 255 bytes of UTF-8 letters, digits and . _ - / : with a letter or digit first. */
+  /** 1 to 255 bytes of UTF-8 letters, digits and . _ - / : with a letter, a digit or _ first. The _ needs feature level 6. */
   readonly name: string;
   readonly config: StreamConfig | undefined;
   readonly fencingToken: string;
@@ -1276,6 +1283,7 @@ function createBaseStreamConfig(): StreamConfig {
     rateLimit: undefined,
     protected: undefined,
     keepAll: undefined,
+    kafkaConfigs: undefined,
   };
 }
 
@@ -1310,6 +1318,9 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     }
     if (message.keepAll !== undefined) {
       writer.uint32(80).bool(message.keepAll);
+    }
+    if (message.kafkaConfigs !== undefined) {
+      writer.uint32(90).string(message.kafkaConfigs);
     }
     return writer;
   },
@@ -1407,6 +1418,14 @@ export const StreamConfig: MessageFns<StreamConfig> = {
             message.keepAll = reader.bool();
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.kafkaConfigs = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1434,6 +1453,7 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     message.rateLimit = object.rateLimit ?? undefined;
     message.protected = object.protected ?? undefined;
     message.keepAll = object.keepAll ?? undefined;
+    message.kafkaConfigs = object.kafkaConfigs ?? undefined;
     return message;
   },
 };

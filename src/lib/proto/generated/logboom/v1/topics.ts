@@ -104,7 +104,11 @@ export interface UpdateTopicRequest {
     | boolean
     | undefined;
   /** As in StreamConfig. To set it on a topic with a retention, set that to 0 in the same request. */
-  readonly keepAll?: boolean | undefined;
+  readonly keepAll?:
+    | boolean
+    | undefined;
+  /** As in StreamConfig. An empty text removes them. */
+  readonly kafkaConfigs?: string | undefined;
 }
 
 export interface UpdateTopicResponse {
@@ -975,6 +979,7 @@ function createBaseUpdateTopicRequest(): UpdateTopicRequest {
     rateLimit: undefined,
     protected: undefined,
     keepAll: undefined,
+    kafkaConfigs: undefined,
   };
 }
 
@@ -1015,6 +1020,9 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     }
     if (message.keepAll !== undefined) {
       writer.uint32(96).bool(message.keepAll);
+    }
+    if (message.kafkaConfigs !== undefined) {
+      writer.uint32(106).string(message.kafkaConfigs);
     }
     return writer;
   },
@@ -1128,6 +1136,14 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
             message.keepAll = reader.bool();
             continue;
           }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.kafkaConfigs = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1157,6 +1173,7 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     message.rateLimit = object.rateLimit ?? undefined;
     message.protected = object.protected ?? undefined;
     message.keepAll = object.keepAll ?? undefined;
+    message.kafkaConfigs = object.kafkaConfigs ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,127 @@
+/** Translates a change of Kafka's configs into one of a topic's settings, which also store the configs as they were set. */
+import { sixthFeatureLevel } from '../../../../lib/base/feature-level.js';
+import { localLimitNames, mapSettings, retentionNames } from '../../../../lib/base/topic-settings.js';
+import type { TopicSettings } from '../../../../lib/base/topic-settings.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
+import type { KafkaParts } from '../wire/handler.js';
+import { configTypeOf, configTypes, formatConfigs, itemsOf, parseConfigs, validValue } from './known-configs.js';
+import { hasRepository, noLimits, switched, switchName } from './tier-configs.js';
+import { configNameOf, isCompactOnly, limitOf, policyName, policyOf, storedConfigsOf } from './topic-configs.js';
+
+export interface KafkaConfigChange {
+  readonly name: string;
+  /** Null stands for the default. */
+  readonly value: string | null;
+  /** The default operation is `set`. */
+  readonly configOperation?: number;
+}
+
+type NodeParts = Pick<KafkaParts, 'configuration' | 'featureLevel'>;
+
+/** The configs that a request names. Null deletes one. */
+type Named = Map<string, string | null>;
+
+const operations = { set: 0, delete: 1, append: 2, subtract: 3 };
+
+/** The first config of each group decides whether the others act. */
+const retentionGroup = [policyName, ...retentionNames.map(configNameOf)];
+const tierGroup = [switchName, ...localLimitNames.map(configNameOf)];
+
+/** Returns all settings, for AlterConfigs. A setting that the configs omit has no limit. @throws KafkaRefusal */
+export function allSettingsOf(
+  parts: NodeParts,
+  configs: readonly KafkaConfigChange[],
+  present: TopicSettings,
+): TopicSettings {
+  return {
+    ...noLimits,
+    ...changeForPolicy(null, present),
+    ...mapSettings(retentionNames, () => 0),
+    ...(present.kafkaConfigs && { kafkaConfigs: '' }),
+    ...changedSettingsOf(parts, configs, noLimits),
+  };
+}
+
+/** Returns only the settings that the configs change. @throws KafkaRefusal */
+export function changedSettingsOf(
+  { configuration, featureLevel }: NodeParts,
+  configs: readonly KafkaConfigChange[],
+  present: TopicSettings,
+): TopicSettings {
+  const stored = storedConfigsOf(configuration, present);
+  const named: Named = new Map();
+  for (const config of configs) {
+    const { name } = config;
+    const before = named.has(name) ? named.get(name) : stored.get(name);
+    const value = valueAfter(config, before ?? (name === policyName ? policyOf(present) : ''));
+    named.set(name, value === null ? null : validValue(name, value));
+  }
+  for (const [name, value] of named) {
+    if (value === null) stored.delete(name);
+    else stored.set(name, value);
+  }
+  // A limit that was stored while it could not act begins to act with the config that allows it.
+  for (const group of [retentionGroup, tierGroup].filter((names) => names.some((name) => named.has(name))))
+    for (const [name, value] of stored) if (group.includes(name)) named.set(name, value);
+  const limitsOf = (names: typeof retentionNames | typeof localLimitNames): TopicSettings =>
+    Object.fromEntries(
+      names.flatMap((name) => (named.has(configNameOf(name)) ? [[name, limitOf(named.get(configNameOf(name)))]] : [])),
+    );
+  const kafkaConfigs = formatConfigs(stored);
+  return {
+    ...limitsOf(retentionNames),
+    ...changeForPolicy(named.get(policyName), present),
+    ...(hasRepository(configuration) && switched(named.get(switchName), limitsOf(localLimitNames), present)),
+    ...(featureLevel() >= sixthFeatureLevel && kafkaConfigs !== (present.kafkaConfigs ?? '') && { kafkaConfigs }),
+  };
+}
+
+/** @param list the config's present value, if it is a list */
+function valueAfter({ name, value, configOperation = operations.set }: KafkaConfigChange, list: string): string | null {
+  if (configOperation === operations.set) return value;
+  if (configOperation === operations.delete) return null;
+  if (configOperation !== operations.append && configOperation !== operations.subtract) {
+    throw new KafkaRefusal(ErrorCode.invalidRequest, `there is no operation ${configOperation} on a config`);
+  }
+  if (configTypeOf(name) !== configTypes.list) {
+    throw new KafkaRefusal(
+      ErrorCode.invalidConfig,
+      `${JSON.stringify(name.slice(0, 100))} is not a list; set or delete it`,
+    );
+  }
+  if (value === null) return list;
+  if (configOperation === operations.append) return `${list},${value}`;
+  const removed = new Set(itemsOf(value));
+  return itemsOf(list)
+    .filter((item) => !removed.has(item))
+    .join(',');
+}
+
+/**
+ * Returns the change that gives a topic the policy. As in Kafka, a retention has no effect beside `compact` alone. Refusing it would
+ * keep MirrorMaker from copying such a topic.
+ *
+ * @param value null if the request deletes the policy, and undefined if it does not name it
+ */
+function changeForPolicy(value: string | null | undefined, present: TopicSettings): TopicSettings {
+  if (isCompactOnly(value === undefined ? policyOf(present) : (value ?? 'delete')))
+    return { ...mapSettings(retentionNames, () => 0), keepAll: true };
+  // Even `false` needs feature level 5, so it is sent only to a topic that has the setting.
+  return present.keepAll ? { keepAll: false } : {};
+}
+
+/** Warns of the new configs that are only stored, although whoever sets them relies on their effect. */
+export function warnOfIdleConfigs(
+  { configuration, environment: { logger } }: Pick<KafkaParts, 'configuration' | 'environment'>,
+  topic: string,
+  present: TopicSettings,
+  change: TopicSettings,
+): void {
+  const [before, after] = [parseConfigs(present.kafkaConfigs), parseConfigs(change.kafkaConfigs)];
+  const isNew = (name: string, pattern: RegExp): boolean =>
+    after.get(name) !== before.get(name) && pattern.test(after.get(name) ?? '');
+  if (isNew('message.timestamp.type', /LogAppendTime/))
+    logger.warn("LogAppendTime is only stored: records keep their producers' timestamps", { topic });
+  if (!hasRepository(configuration) && tierGroup.some((name) => isNew(name, /^(true|\d+)$/i)))
+    logger.warn('configs of tiered storage are only stored, because snapshots.repository is not set', { topic });
+}

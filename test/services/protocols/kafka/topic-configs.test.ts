@@ -1,0 +1,118 @@
+/** What tools that manage topics as code rely on: configs that read back, assignments, and authorized operations. */
+import { expect, test } from 'vitest';
+import { changedSettingsOf } from '../../../../src/services/protocols/kafka/cluster/config-changes.js';
+import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
+import { describeGroups } from '../../../../src/services/protocols/kafka/groups/messages.js';
+import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
+import { loadConfiguration } from '../../../../src/node/index.js';
+import { commit } from './groups/support.js';
+import type { KafkaClient } from './support/kafka-client.js';
+import { startKafkaNode, startSecuredKafkaNode } from './support/kafka-node.js';
+
+const { alterConfigs, createPartitions, createTopics, describeConfigs, incrementalAlterConfigs, metadata } = messages;
+
+type Configs = Readonly<Record<string, string | null>>;
+
+const resourceOf = (resourceName: string) => ({ resourceType: 2, resourceName });
+
+/** Null deletes a config. */
+const listOf = (configs: Configs) =>
+  Object.entries(configs).map(([name, value]) => ({ name, value, configOperation: Number(value === null) }));
+
+async function change(client: KafkaClient, topic: string, configs: Configs): Promise<number | undefined> {
+  const resources = [{ ...resourceOf(topic), configs: listOf(configs) }];
+  return (await client.call(incrementalAlterConfigs, { resources })).responses[0]?.errorCode;
+}
+
+async function ownConfigs(client: KafkaClient, topic: string): Promise<Configs> {
+  const { results } = await client.call(describeConfigs, { resources: [resourceOf(topic)] });
+  const own = results[0]!.configs.filter(({ configSource }) => configSource === 1);
+  return Object.fromEntries(own.map(({ name, value }) => [name, value]));
+}
+
+test('configs read back as they were set, until a setting is changed in another way', async () => {
+  const first = await startKafkaNode();
+  const wanted = {
+    'cleanup.policy': 'compact,delete',
+    'retention.ms': '86400000',
+    'retention.bytes': '9223372036854775807',
+    'compression.type': 'zstd',
+    'leader.replication.throttled.replicas': '0:1,1:2',
+    'follower.replication.throttled.replicas': '',
+    'max.message.bytes': '5',
+    'message.timestamp.type': 'LogAppendTime',
+    'message.timestamp.after.max.ms': '1000',
+    'min.cleanable.dirty.ratio': '1.0E-4',
+    'min.insync.replicas': '2',
+    'remote.log.copy.disable': 'true',
+  };
+  const topics = [{ name: 'web', numPartitions: 2, configs: listOf(wanted) }];
+  await (await first.connect()).call(createTopics, { topics });
+  await first.stop();
+  const { node, connect } = await startKafkaNode([], first.directory);
+  const client = await connect();
+  expect(await ownConfigs(client, 'web')).toMatchObject(wanted);
+  const repeated = { name: 'web', shards: 2, config: { retentionAgeMs: 86_400_000 } };
+  expect(await node.api.call('CreateTopic', repeated, {})).toMatchObject({ created: false });
+
+  expect(await change(client, 'web', { 'compression.type': null, 'segment.ms': '60000' })).toBe(ErrorCode.none);
+  const tooLong = Array.from({ length: 2000 }, (_, index) => `${index}:1`).join();
+  expect(await change(client, 'web', { 'leader.replication.throttled.replicas': tooLong })).toBe(
+    ErrorCode.invalidConfig,
+  );
+  await node.api.call('UpdateTopic', { name: 'web', shards: 3, retentionAgeMs: 5000 }, {});
+  const { 'compression.type': _deleted, ...kept } = wanted;
+  const changed = await ownConfigs(client, 'web');
+  expect(changed).toMatchObject({ ...kept, 'segment.ms': '60000', 'retention.ms': '5000' });
+  expect(changed).not.toHaveProperty(['compression.type']);
+
+  await client.call(alterConfigs, { resources: [{ ...resourceOf('web'), configs: listOf({ 'flush.ms': '1' }) }] });
+  expect(await ownConfigs(client, 'web')).toEqual({ 'flush.ms': '1' });
+  await client.call(alterConfigs, { resources: [resourceOf('web')] });
+  expect(await ownConfigs(client, 'web')).toEqual({});
+  await node.api.call('UpdateTopic', { name: 'web', kafkaConfigs: 'retention.ms=soon flush.ms=2 a=b c' }, {});
+  expect(await ownConfigs(client, 'web')).toEqual({ 'flush.ms': '2' });
+  await expect(node.api.call('UpdateTopic', { name: 'web', kafkaConfigs: 'é' }, {})).rejects.toThrow('ASCII');
+});
+
+test('below feature level 6, configs act and are not stored', () => {
+  const { configuration } = loadConfiguration({ flags: ['--data-dir=unused'] });
+  const configs = listOf({ 'retention.ms': '5', 'segment.ms': '1' });
+  expect(changedSettingsOf({ configuration, featureLevel: () => 5 }, configs, {})).toEqual({ retentionAgeMs: 5 });
+});
+
+test('a replica assignment gives the number of partitions', async () => {
+  const client = await (await startKafkaNode()).connect();
+  const assignments = [0, 1, 2].map((partitionIndex) => ({ partitionIndex, brokerIds: [7, 8] }));
+  const created = await client.call(createTopics, { topics: [{ name: 'web', assignments }] });
+  expect(created.topics).toMatchObject([{ errorCode: 0, numPartitions: 3 }]);
+  const grow = async (count: number): Promise<number | undefined> =>
+    (await client.call(createPartitions, { topics: [{ name: 'web', count, assignments }] })).results[0]?.errorCode;
+  expect([await grow(5), await grow(6)]).toEqual([ErrorCode.invalidReplicaAssignment, ErrorCode.none]);
+  expect((await client.call(metadata, { topics: null })).topics[0]?.partitions).toHaveLength(6);
+});
+
+test('the authorized operations are those of the token', async () => {
+  const { connect } = await startSecuredKafkaNode({
+    ops: { token: 'ops', grants: [{ streams: '*', rights: ['admin', 'read', 'append'] }], cluster: ['admin'] },
+    reader: { token: 'reader', grants: [{ streams: 'web', rights: ['read'] }] },
+  });
+  const [ops, reader] = [await connect('ops'), await connect('reader')];
+  await ops.call(createTopics, { topics: [{ name: 'web' }] });
+  await commit(reader, { groupId: 'g' }, [['web', 0, 0]]);
+  /** Kafka's codes of the operations on the topic, the group and the cluster. */
+  const codes = async (client: KafkaClient, isAsked: boolean): Promise<string[]> => {
+    const { topics } = await client.call(metadata, { topics: null, includeTopicAuthorizedOperations: isAsked });
+    const { groups } = await client.call(describeGroups, { groups: ['g'], includeAuthorizedOperations: isAsked });
+    const cluster = await client.call(messages.describeCluster, { includeClusterAuthorizedOperations: isAsked });
+    const all = [
+      topics[0]!.topicAuthorizedOperations,
+      groups[0]!.authorizedOperations,
+      cluster.clusterAuthorizedOperations,
+    ];
+    return all.map((bits) => [...Array(32).keys()].filter((code) => bits & (1 << code)).join());
+  };
+  expect(await codes(ops, true)).toEqual(['3,4,5,6,7,8,10,11', '3,6,8', '5,7,8,9,10,11,12']);
+  expect(await codes(reader, true)).toEqual(['3,8,10', '3,8', '8,10,12']);
+  expect(await codes(ops, false)).toEqual(['31', '31', '31']);
+});
