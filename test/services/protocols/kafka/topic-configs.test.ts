@@ -1,6 +1,8 @@
 /** What tools that manage topics as code rely on: configs that read back, assignments, and authorized operations. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { changedSettingsOf } from '../../../../src/services/protocols/kafka/cluster/config-changes.js';
+import { knownConfigs } from '../../../../src/services/protocols/kafka/cluster/known-configs.js';
 import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { describeGroups } from '../../../../src/services/protocols/kafka/groups/messages.js';
 import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
@@ -73,6 +75,36 @@ test('configs read back as they were set, until a setting is changed in another 
   await node.api.call('UpdateTopic', { name: 'web', kafkaConfigs: 'retention.ms=soon flush.ms=2 a=b c' }, {});
   expect(await ownConfigs(client, 'web')).toEqual({ 'flush.ms': '2' });
   await expect(node.api.call('UpdateTopic', { name: 'web', kafkaConfigs: 'é' }, {})).rejects.toThrow('ASCII');
+});
+
+test("MirrorMaker's sync takes back only what it has set, and a copy without a retention is logged", async () => {
+  const [hourMs, warn] = [3_600_000, vi.fn()];
+  const flags = ['--new-topics-retention-for-all', '--new-topics-retention-age-ms=1h'];
+  const { node, connect } = await startKafkaNode(flags, undefined, { logger: { ...noLogger, warn, child() { return this; } } });
+  const client = await connect();
+  const deletions = Object.fromEntries([...knownConfigs.keys()].map((name) => [name, null]));
+  const synced = async (name: string, overrides: Configs = {}): Promise<unknown> => {
+    expect(await change(client, name, { ...deletions, ...overrides })).toBe(ErrorCode.none);
+    const { config } = (await node.api.call('GetTopic', { name }, {})).topic!;
+    return config?.keepAll ? 'compact' : config?.retentionAgeMs;
+  };
+  await client.call(createTopics, { topics: [{ name: 'mirror' }] });
+  await node.api.call('CreateTopic', { name: 'month', config: { retentionAgeMs: 720 * hourMs } }, {});
+  await node.api.call('CreateTopic', { name: 'endless', config: { retentionAgeMs: 0 } }, {});
+  await node.api.call('CreateTopic', { name: 'table', config: { keepAll: true } }, {});
+  const kept = await Promise.all(['mirror', 'month', 'endless', 'table'].map((name) => synced(name)));
+  expect(kept).toEqual([hourMs, 720 * hourMs, 0, 'compact']);
+  for (const [overrides, expected] of [
+    [{ 'retention.ms': '5000' }, 5000],
+    [{ 'retention.ms': '-1' }, 0],
+    [{ 'cleanup.policy': 'compact' }, 'compact'],
+  ] as const)
+    expect([await synced('mirror', overrides), await synced('mirror')]).toEqual([expected, hourMs]);
+
+  const defaults = [...knownConfigs].flatMap(([name, [, value]]) => (value === undefined ? [] : { name, value }));
+  const configs = [...defaults, ...listOf({ 'cleanup.policy': 'delete', 'retention.bytes': '-1' })];
+  await client.call(createTopics, { topics: [{ name: 'copy', configs }] });
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('at the source'), { topic: 'copy', missing: 'retention.ms' });
 });
 
 test('below feature level 6, configs act and are not stored', () => {

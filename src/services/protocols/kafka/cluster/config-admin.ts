@@ -2,8 +2,9 @@
 import { shortensRetention } from '../../../../lib/base/topic-settings.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler, type Handler, type KafkaCall } from '../wire/handler.js';
-import { allSettingsOf, changedSettingsOf, warnOfIdleConfigs, type KafkaConfigChange } from './config-changes.js';
+import { allSettingsOf, warnOfIdleConfigs, type KafkaConfigChange } from './config-changes.js';
 import { alterConfigs, describeConfigs, incrementalAlterConfigs } from './messages.js';
+import { incrementalSettingsOf } from './mirror-sync.js';
 import { brokerConfigsOf, configsOf } from './topic-configs.js';
 import { eachTopic, findTopic, requireAdmin, topicErrorOf, type KafkaClusterParts } from './topics.js';
 import type { RequestContext } from '../../../../server/api/for-protocols.js';
@@ -32,7 +33,7 @@ export function configHandlers(parts: KafkaClusterParts): Handler[] {
       }),
     })),
     handler(alterConfigs, (request, call) => alter(parts, request, call, allSettingsOf)),
-    handler(incrementalAlterConfigs, (request, call) => alter(parts, request, call, changedSettingsOf)),
+    handler(incrementalAlterConfigs, (request, call) => alter(parts, request, call, incrementalSettingsOf)),
   ];
 }
 
@@ -83,8 +84,10 @@ async function alter(
   parts: KafkaClusterParts,
   { resources, validateOnly }: Alteration,
   call: KafkaCall,
-  changeOf: typeof allSettingsOf,
+  changeOf: typeof incrementalSettingsOf,
 ): Promise<{ responses: Resource[] }> {
+  // A sync may apply the default retention, which no single node may shorten.
+  await parts.cluster.settings.compare();
   const counts = new Map<string, number>();
   for (const key of resources.map(keyOf)) counts.set(key, (counts.get(key) ?? 0) + 1);
   const responses = await eachResource(parts, resources, call, async (resource) => {
@@ -99,7 +102,7 @@ async function alter(
     if (counts.get(keyOf(resource)) !== 1)
       throw new KafkaRefusal(ErrorCode.invalidRequest, 'name each topic only once');
     const { config } = await findTopic(parts, name, call.context);
-    const change = changeOf(parts, configs, config ?? {});
+    const change = changeOf(parts, configs, config ?? {}, name);
     if (validateOnly && config?.protected && shortensRetention(config, change))
       throw new KafkaRefusal(ErrorCode.policyViolation, `topic ${name} is protected against a shorter retention`);
     if (validateOnly) return {};

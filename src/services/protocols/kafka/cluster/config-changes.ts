@@ -23,9 +23,11 @@ type Named = Map<string, string | null>;
 
 const operations = { set: 0, delete: 1, append: 2, subtract: 3 };
 
+export const isDeletion = ({ configOperation }: KafkaConfigChange): boolean => configOperation === operations.delete;
+
 /** The first config of each group decides whether the others act. */
-const retentionGroup = [policyName, ...retentionNames.map(configNameOf)];
-const tierGroup = [switchName, ...localLimitNames.map(configNameOf)];
+export const retentionGroup: readonly string[] = [policyName, ...retentionNames.map(configNameOf)];
+export const tierGroup: readonly string[] = [switchName, ...localLimitNames.map(configNameOf)];
 
 /** Returns all settings, for AlterConfigs. A setting that the configs omit has no limit. @throws KafkaRefusal */
 export function allSettingsOf(
