@@ -1,6 +1,6 @@
 /**
- * A group has no permissions of its own: those on its topics decide. A reserved group, such as that of Kafka Connect's workers, has no
- * topics, and takes `admin` on its name. See docs/operate/security.md.
+ * A group has no permissions of its own: those on its topics decide. A reserved group, such as that of Kafka Connect's workers,
+ * takes `admin` on its name. See docs/operate/security.md.
  */
 import type { Caller } from '../../server/auth/authenticator.js';
 import type { StreamPermission } from '../../server/auth/permissions.js';

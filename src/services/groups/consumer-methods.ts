@@ -16,7 +16,7 @@ import type { Expiry } from './expiry.js';
 import type { ExternalCommit } from './external-groups.js';
 import { byShard, checkpointIn } from './lag.js';
 import type { GroupsState } from './table/draft.js';
-import { isReserved, topicsOfGroup } from './table/group-entries.js';
+import { isReserved } from './table/group-entries.js';
 import { groupInUse, invalid, requireGroupName, requireId, requireTopicName, requireWithin } from './table/limits.js';
 
 const sessionTimeoutMs = { default: 10_000, min: 1000, max: 30 * 60_000 };
@@ -130,8 +130,9 @@ export class ConsumerMethods {
       if (coordinator.membersOf(group).length > 0)
         throw groupInUse(group, 'has native members; stop them, or use another group');
       if (isReserved(draft.stored)) requireOnName(caller, group);
-      else if (reserves && topicsOfGroup(draft.stored).length > 0)
-        throw groupInUse(group, 'belongs to consumers; use another group');
+      // Any reader can leave checkpoints under any name, so they do not keep it. A hold takes `admin`, and does.
+      else if (reserves && draft.stored.hold.size > 0)
+        throw groupInUse(group, 'holds retention for its consumers; use another group');
       const generation = draft.beginExternalGeneration(reserves);
       draft.requireCapacity();
       this.#expiry.noteUse(group);

@@ -49,7 +49,7 @@ export interface ExternalGroups {
    * Stores a generation above all earlier ones of the group, which fits 31 bits. It creates the group if it is missing.
    *
    * @param reserves stores the group as reserved, so that nobody else takes its name while its members are away
-   * @throws LogboomError NOT_LEADER; GROUP_IN_USE if the group has native members, or has topics and is to be reserved
+   * @throws LogboomError NOT_LEADER; GROUP_IN_USE if the group has native members, or has a hold and is to be reserved
    */
   beginGeneration(group: string, context: RequestContext, reserves?: boolean): Promise<number>;
   /** Checkpoints may go back, as after a seek, or beyond the end. @throws LogboomError NOT_LEADER; MEMBER_FENCED if the generation is not the newest */

@@ -152,7 +152,8 @@ export class GroupService implements NodeService<'GroupService'> {
           requireGroupName(group);
           requireOnTopics(caller, topics, 'read');
           if (reserves) requireOnName(caller, group);
-          if (caller.isUnlimited || coordination.coordinator === undefined) return;
+          // Members that are not consumers read none of the topics that consumers have left in the group.
+          if (reserves || caller.isUnlimited || coordination.coordinator === undefined) return;
           const stored = (await table.readApplied()).entries.group(group);
           if (isReserved(stored)) requireOnName(caller, group);
           // A member can be chosen to assign all shards, so it needs all of the group's topics.

@@ -262,8 +262,18 @@ test('a group of another type takes admin on its name, also while it has no memb
   expect(await deleted(worker, groupId)).toBe(ErrorCode.none);
   await joinAlone(other, groupId, [web0]);
 
-  // A reservation would shut the consumers of a group out.
+  // A reservation would shut out the consumers for which the records are held.
   expect(await commit(other, { groupId: 'web-readers' }, [['web', 0, 0]])).toEqual([ErrorCode.none]);
+  await node.api.call('UpdateGroup', { group: 'web-readers', hold: { topic: 'web', bytes: 1000 } }, asOther);
   const taking = await other.call(joinGroup, { ...request, groupId: 'web-readers' }, 0);
   expect(taking.errorCode).toBe(ErrorCode.inconsistentGroupProtocol);
+
+  // A reader's checkpoints do not keep the name from the worker, which may not read their topic.
+  expect(await commit(other, { groupId: 'connect-two' }, [['web', 0, 0]])).toEqual([ErrorCode.none]);
+  const taken = await worker.call(joinGroup, { ...request, groupId: 'connect-two' }, 0);
+  const leader = { groupId: 'connect-two', memberId: taken.memberId, generationId: taken.generationId };
+  expect([taken.errorCode, (await worker.call(syncGroup, leader)).errorCode]).toEqual([0, 0]);
+  await worker.call(leaveGroup, { groupId: 'connect-two', members: [leader] });
+  expect(await commit(other, { groupId: 'connect-two' }, [['web', 0, 0]])).toEqual([denied]);
+  expect((await worker.call(joinGroup, { ...request, groupId: 'connect-two' }, 0)).errorCode).toBe(ErrorCode.none);
 });
