@@ -2,7 +2,9 @@ import { expect, test, vi } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { describeConfigs, metadata } from '../../../../src/services/protocols/kafka/cluster/messages.js';
-import { offsetFetch } from '../../../../src/services/protocols/kafka/groups/messages.js';
+import { findCoordinator, offsetFetch } from '../../../../src/services/protocols/kafka/groups/messages.js';
+import { initProducerIdApi } from '../../../../src/services/protocols/kafka/records/messages.js';
+import { shareGroupHeartbeat } from '../../../../src/services/protocols/kafka/server/messages.js';
 import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { FaultLog } from '../../../../src/services/protocols/kafka/wire/fault-log.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -65,4 +67,28 @@ test("the log has internal errors at intervals, and none of the clients' own", a
   expect(error.mock.calls.map(([, fields]) => fields as unknown)).toEqual(
     [0, 2].map((heldBack) => ({ error: invalid, heldBack })),
   );
+});
+
+test('a request for transactions or share groups is refused, and logged once for a client', async () => {
+  const warn = vi.fn();
+  const { connect } = await startKafkaNode([], undefined, { logger: { ...noLogger, warn, child() { return this; } } });
+  for (const client of [await connect(), await connect()]) {
+    const answers = [
+      await client.call(findCoordinator, { key: 'one', keyType: 1 }, 2),
+      await client.call(initProducerIdApi, { transactionalId: 'one' }),
+      await client.call(shareGroupHeartbeat, { groupId: 'g' }),
+    ];
+    const { transactionalIdAuthorizationFailed: noTransactions, unsupportedVersion } = ErrorCode;
+    expect(answers.map(({ errorCode }) => errorCode)).toEqual([noTransactions, noTransactions, unsupportedVersion]);
+  }
+  expect(warn.mock.calls.filter(([text]) => (text as string).includes('docs/send/kafka.md'))).toMatchObject(
+    ['no transactions', 'no share groups'].map((cause) => [expect.stringContaining(cause) as string, { host: '127.0.0.1' }]),
+  );
+});
+
+test('clients with ever new ids do not flood the log', () => {
+  const [clock, warn] = [new ManualClock(), vi.fn()];
+  const faults = new FaultLog({ clock, logger: { ...noLogger, warn } });
+  for (let id = 0; id < 3000; id++) faults.noteMissing('transactions', { host: 'h', clientId: `${id}`, software: '' });
+  expect(warn).toHaveBeenCalledTimes(1001);
 });

@@ -51,9 +51,10 @@ export function produceHandler(parts: KafkaParts): Handler {
 }
 
 /** Ids are drawn from 2^53, so nodes need not agree on them. Two would have to be the same and meet in one shard to matter. */
-export function initProducerIdHandler({ environment, sink }: KafkaParts): Handler {
-  return handler(initProducerIdApi, ({ transactionalId }) => {
+export function initProducerIdHandler({ environment, sink, faults }: KafkaParts): Handler {
+  return handler(initProducerIdApi, ({ transactionalId }, call) => {
     if (transactionalId === null) return { producerId: nextIdentity(environment.random), producerEpoch: 0 };
+    faults.noteMissing('transactions', call);
     // Every client stops at this code. Some retry the others without end.
     const refusal = noTransactions(ErrorCode.transactionalIdAuthorizationFailed);
     sink.refused(protocol, refusal);

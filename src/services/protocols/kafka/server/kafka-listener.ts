@@ -26,6 +26,7 @@ import { FaultLog } from '../wire/fault-log.js';
 import type { Handler, KafkaParts } from '../wire/handler.js';
 import { withAuthorizedOperations } from './authorized-operations.js';
 import { KafkaMetrics } from './kafka-metrics.js';
+import { shareGroupHandler } from './missing-features.js';
 import { requestMemory } from './request-memory.js';
 import { KafkaSession } from './session.js';
 import type { Listener, ListenerParts } from '../../common/listener.js';
@@ -50,6 +51,7 @@ function allHandlers(parts: KafkaClusterParts): Handler[] {
     listOffsetsHandler(parts),
     epochEndsHandler(parts),
     deleteRecordsHandler(parts),
+    shareGroupHandler(parts),
     ...groupHandlers(parts),
   ]);
 }

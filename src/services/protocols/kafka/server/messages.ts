@@ -1,5 +1,5 @@
-/** The messages with which a connection begins. */
-import { array, bytes, defineApi, int16, int32, int64, string } from '../wire/schema.js';
+/** The messages with which a connection begins, and one that is only refused. */
+import { array, bytes, defineApi, int16, int32, int64, int8, string } from '../wire/schema.js';
 
 export const apiVersions = defineApi({
   key: 18,
@@ -31,4 +31,28 @@ export const saslAuthenticate = defineApi({
   flexibleFrom: 2,
   request: { authBytes: bytes },
   response: { errorCode: int16, errorMessage: string.nullable(), authBytes: bytes, sessionLifetimeMs: int64.from(1) },
+});
+
+export const shareGroupHeartbeat = defineApi({
+  key: 76,
+  name: 'ShareGroupHeartbeat',
+  versions: [0, 1],
+  flexibleFrom: 0,
+  request: {
+    groupId: string,
+    memberId: string,
+    memberEpoch: int32,
+    rackId: string.nullable(),
+    subscribedTopicNames: array(string).nullable(),
+  },
+  response: {
+    throttleTimeMs: int32,
+    errorCode: int16,
+    errorMessage: string.nullable(),
+    memberId: string.nullable(),
+    memberEpoch: int32,
+    heartbeatIntervalMs: int32,
+    /** This byte says that there is no assignment. */
+    assignment: int8.default(-1),
+  },
 });

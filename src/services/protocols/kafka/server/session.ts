@@ -12,6 +12,7 @@ import { handler, type Handler, type KafkaCall, type KafkaParts } from '../wire/
 import { ResponseQueue, type EncodedResponse } from './response-queue.js';
 import { KafkaFrameReader, type KafkaFrame } from './frame-reader.js';
 import { apiVersions } from './messages.js';
+import { missingFeatureOf } from './missing-features.js';
 import { Sasl } from './sasl.js';
 import type { TcpConnection } from '../../common/tcp-server.js';
 import type { ResponseInit } from '../wire/schema.js';
@@ -159,10 +160,12 @@ export class KafkaSession {
     if (key === apiVersions.key && version > apiVersions.versions[1]) {
       return responseFrame(apiVersions, { ...frame, version: 0 }, this.#versions(ErrorCode.unsupportedVersion));
     }
+    const client = { clientId: frame.clientId ?? '', software: this.#software, host: this.#connection.peer };
+    const missing = this.#sasl.isAdmitted ? missingFeatureOf(key) : undefined;
+    if (missing !== undefined) this.#parts.faults.noteMissing(missing, client);
     const { api, serve } = this.#handlerOf(frame);
     const request = explained(`${api.name} version ${version}`, () => frame.body(api));
     const context = { authorization: this.#sasl.authorization, signal: this.#closed.signal };
-    const client = { clientId: frame.clientId ?? '', software: this.#software, host: this.#connection.peer };
     const response = await serve(request, { ...flow, ...client, version, context });
     const pieces = response === undefined ? undefined : responseFrame(api, frame, response);
     const responseBytes = pieces?.reduce((sum, piece) => sum + piece.length, 0) ?? 0;

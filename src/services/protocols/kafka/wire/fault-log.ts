@@ -1,13 +1,33 @@
-/** Logs the node's own faults. Clients retry them in silence, and most responses have no field for a message. */
+/**
+ * Logs the node's own faults, and requests for the features that it lacks. Clients retry the former in silence, and most responses
+ * have no field for a message.
+ */
 import { LogRate } from '../../../../lib/base/log-rate.js';
 import { isInternal, type ErrorScope } from './error-codes.js';
 import type { Environment } from '../../../../lib/base/ports/environment.js';
 
 const logIntervalMs = 10_000;
+const rememberedClientsMax = 1000;
+
+export const missingFeatures = {
+  transactions: 'Logboom has no transactions; remove transactional.id and use an idempotent producer',
+  shareGroups: 'Logboom has no share groups; use a consumer group',
+};
+
+export type MissingFeature = keyof typeof missingFeatures;
+
+interface Client {
+  readonly clientId: string;
+  readonly software: string;
+  readonly host: string;
+}
 
 export class FaultLog {
   readonly #environment: Pick<Environment, 'clock' | 'logger'>;
   readonly #rate = new LogRate(logIntervalMs);
+  readonly #toldOf = new Set<string>();
+  /** Clients choose their ids, so those beyond the remembered ones must not flood the log. */
+  readonly #furtherClientsRate = new LogRate(logIntervalMs);
 
   constructor(environment: Pick<Environment, 'clock' | 'logger'>) {
     this.#environment = environment;
@@ -19,5 +39,20 @@ export class FaultLog {
     const { clock, logger } = this.#environment;
     const heldBack = this.#rate.take(clock.monotonicMs());
     if (heldBack !== undefined) logger.error('a Kafka request failed with an unexpected error', { error, heldBack });
+  }
+
+  /** Logs the request once for each client, which is known by its host and its id. */
+  noteMissing(feature: MissingFeature, { clientId, software, host }: Client): void {
+    const { clock, logger } = this.#environment;
+    const client = { host, clientId: clientId.slice(0, 200), software: software.slice(0, 200) };
+    const key = `${feature} ${host} ${client.clientId}`;
+    if (this.#toldOf.has(key)) return;
+    if (this.#toldOf.size >= rememberedClientsMax) {
+      if (this.#furtherClientsRate.take(clock.monotonicMs()) === undefined) return;
+      const [oldest = ''] = this.#toldOf;
+      this.#toldOf.delete(oldest);
+    }
+    this.#toldOf.add(key);
+    logger.warn(`a Kafka client was refused: ${missingFeatures[feature]}; see docs/send/kafka.md#supported-requests`, client);
   }
 }
