@@ -71,7 +71,15 @@ test("the log has internal errors at intervals, and none of the clients' own", a
 
 test('a request for transactions or share groups is refused, and logged once for a client', async () => {
   const warn = vi.fn();
-  const { connect } = await startKafkaNode([], undefined, { logger: { ...noLogger, warn, child() { return this; } } });
+  const { connect } = await startKafkaNode([], undefined, {
+    logger: {
+      ...noLogger,
+      warn,
+      child() {
+        return this;
+      },
+    },
+  });
   for (const client of [await connect(), await connect()]) {
     const answers = [
       await client.call(findCoordinator, { key: 'one', keyType: 1 }, 2),
@@ -82,7 +90,10 @@ test('a request for transactions or share groups is refused, and logged once for
     expect(answers.map(({ errorCode }) => errorCode)).toEqual([noTransactions, noTransactions, unsupportedVersion]);
   }
   expect(warn.mock.calls.filter(([text]) => (text as string).includes('docs/send/kafka.md'))).toMatchObject(
-    ['no transactions', 'no share groups'].map((cause) => [expect.stringContaining(cause) as string, { host: '127.0.0.1' }]),
+    ['no transactions', 'no share groups'].map((cause) => [
+      expect.stringContaining(cause) as string,
+      { host: '127.0.0.1' },
+    ]),
   );
 });
 

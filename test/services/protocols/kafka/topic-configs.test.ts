@@ -80,7 +80,15 @@ test('configs read back as they were set, until a setting is changed in another 
 test("MirrorMaker's sync takes back only what it has set, and a copy without a retention is logged", async () => {
   const [hourMs, warn] = [3_600_000, vi.fn()];
   const flags = ['--new-topics-retention-for-all', '--new-topics-retention-age-ms=1h'];
-  const { node, connect } = await startKafkaNode(flags, undefined, { logger: { ...noLogger, warn, child() { return this; } } });
+  const { node, connect } = await startKafkaNode(flags, undefined, {
+    logger: {
+      ...noLogger,
+      warn,
+      child() {
+        return this;
+      },
+    },
+  });
   const client = await connect();
   const deletions = Object.fromEntries([...knownConfigs.keys()].map((name) => [name, null]));
   const synced = async (name: string, overrides: Configs = {}): Promise<unknown> => {
@@ -104,7 +112,10 @@ test("MirrorMaker's sync takes back only what it has set, and a copy without a r
   const defaults = [...knownConfigs].flatMap(([name, [, value]]) => (value === undefined ? [] : { name, value }));
   const configs = [...defaults, ...listOf({ 'cleanup.policy': 'delete', 'retention.bytes': '-1' })];
   await client.call(createTopics, { topics: [{ name: 'copy', configs }] });
-  expect(warn).toHaveBeenCalledWith(expect.stringContaining('at the source'), { topic: 'copy', missing: 'retention.ms' });
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('at the source'), {
+    topic: 'copy',
+    missing: 'retention.ms',
+  });
 });
 
 test('below feature level 6, configs act and are not stored', () => {

@@ -39,7 +39,8 @@ test('such a topic is read, searched, queried and exported, by the tokens that m
     expect(await commit(owner, { groupId: name }, [[name, 0, 1]])).toEqual([ErrorCode.none]);
     expect(await run('read', name, '-o', 'raw')).toBe(`${line}\n`);
     for (const query of [`topic:${name} record`, `{topic="${name}"}`])
-      expect(await run('search', query, '-o', 'raw')).toBe(`${line}\n`);
+      expect(await run('query', query, '-o', 'raw')).toBe(`${line}\n`);
+    expect(await run('search', name, 'record')).toContain(line);
     const select = `SELECT line FROM "${name}"`;
     expect(await run('sql', select, '-o', 'csv')).toContain(line);
 

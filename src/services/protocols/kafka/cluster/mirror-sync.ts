@@ -33,7 +33,9 @@ export function incrementalSettingsOf(
     const own = storedConfigsOf(parts.configuration, settings);
     return settings.keepAll === true || retentionNames.some((name) => settings[name] || own.has(configNameOf(name)));
   };
-  const setsLimit = meant.some((config) => !isDeletion(config) && retentionNames.map(configNameOf).includes(config.name));
+  const setsLimit = meant.some(
+    (config) => !isDeletion(config) && retentionNames.map(configNameOf).includes(config.name),
+  );
   if (!hasRetention(present) || hasRetention(after) || setsLimit) return change;
   return { ...change, ...defaultRetentionOf(parts.cluster.settings.agreed.newTopics, topic, after) };
 }

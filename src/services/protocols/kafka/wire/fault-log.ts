@@ -53,6 +53,9 @@ export class FaultLog {
       this.#toldOf.delete(oldest);
     }
     this.#toldOf.add(key);
-    logger.warn(`a Kafka client was refused: ${missingFeatures[feature]}; see docs/send/kafka.md#supported-requests`, client);
+    logger.warn(
+      `a Kafka client was refused: ${missingFeatures[feature]}; see docs/send/kafka.md#supported-requests`,
+      client,
+    );
   }
 }
