@@ -334,6 +334,8 @@ export interface GroupPlan {
   readonly members: number;
   /** Processes that make the calls themselves, and go on committing with leases that they have lost. */
   readonly rawMembers: number;
+  /** Consumers of Kafka's consumer protocol. A group that has them has no other members. */
+  readonly kafkaMembers?: number;
   /** A run of a member meets its end or a mishap after so long, on average. */
   readonly mishapEveryMs: number;
   readonly startsAtNewest: boolean;

@@ -10,7 +10,7 @@ export type Suite = 'quick' | 'rest' | 'soak' | 'sealed';
 /** A file belongs to the first project that matches it. Patterns are relative to test/, without `.test.ts`. */
 export const projects = {
   collector: 'integration/third-party/otel-collector',
-  kafka: 'integration/third-party/kafka{-failover,-franz-go,-tools,/connect/*}',
+  kafka: 'integration/third-party/kafka{-consumer-protocol,-failover,-franz-go,-tools,/connect/*}',
   engines: 'integration/third-party/kafka-engines',
   keycloak: 'console/keycloak',
   jdbc: 'integration/third-party/postgres-jdbc',

@@ -66,7 +66,7 @@ function planOfProfile(seed: number, profile: Profile, durationMs: number): Plan
       return quietPlan(seed, durationMs);
     case 'groups':
       if (balancesLoad(seed)) return withBalancing(withGroup({ ...calmPlan(seed, durationMs), profile }));
-      return withSealing(withGrowth(withGroup(swarmPlan(seed, durationMs, profile))));
+      return withSealing(withKafkaMembers(withGrowth(withGroup(swarmPlan(seed, durationMs, profile)))));
     case 'exports':
       return withSealing(withExport(swarmPlan(seed, durationMs, profile)));
     case 'access':
@@ -268,6 +268,16 @@ function withGroup(plan: Plan): Plan {
       // A reset may go back to records that retention has already chosen.
       hasHold: retentionBytes > 0 && resetEveryMs === 0 && random.chance(0.5),
     },
+  };
+}
+
+/** A group of Kafka consumers cannot be reset while they run, and begins where they choose. */
+function withKafkaMembers(plan: Plan): Plan {
+  if (plan.seed % 12 !== 8 || plan.group === undefined) return plan;
+  const kafkaMembers = 1 + plan.group.members;
+  return {
+    ...plan,
+    group: { ...plan.group, members: 0, rawMembers: 0, kafkaMembers, resetEveryMs: 0, startsAtNewest: false },
   };
 }
 

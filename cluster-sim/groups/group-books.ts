@@ -33,6 +33,14 @@ interface ShardBooks {
   coordinator: number | undefined;
 }
 
+interface MemberCommits {
+  readonly memberId: string;
+  readonly commits: readonly {
+    readonly generation: number;
+    readonly checkpoint?: { readonly shard: number; readonly nextSeq: number } | undefined;
+  }[];
+}
+
 interface GivenRecord {
   readonly shard: number;
   readonly seq: number;
@@ -67,7 +75,7 @@ export class GroupBooks {
     });
     this.#watchers = new Map([
       watcherOf(methods.GroupHeartbeat, (request) => this.#heartbeat(request)),
-      watcherOf(methods.CommitCheckpoints, (request) => this.#commit(request)),
+      watcherOf(methods.CommitCheckpoints, (request) => this.commit(request)),
       watcherOf(methods.GetCheckpoints, () => this.#read()),
       watcherOf(methods.ResetGroup, (request) => this.#reset(request)),
     ]);
@@ -86,6 +94,12 @@ export class GroupBooks {
 
   written(shard: number, firstSeq: number, values: readonly string[]): void {
     this.#streams.acknowledged(firstStreamIndex + shard, onlyEpoch, firstSeq, values);
+  }
+
+  /** For a member whose heartbeats are no calls of the API. */
+  given(memberId: string, shard: number, generation: number): void {
+    this.#remark(`${memberId} is given shard ${shard}, generation ${generation}`);
+    this.#shard(shard).leases.given(memberId, generation);
   }
 
   /** For a member that says itself where it goes on; of the others, their leases do. */
@@ -147,7 +161,8 @@ export class GroupBooks {
     };
   }
 
-  #commit({ memberId, commits }: RequestOf<'CommitCheckpoints'>): OnResponse<'CommitCheckpoints'> {
+  /** Call it when the commit is sent, and its result with the response. */
+  commit({ memberId, commits }: MemberCommits): OnResponse<'CommitCheckpoints'> {
     const sentMs = this.#cluster.world.nowMs;
     const sent = commits.map(({ checkpoint, generation }) => {
       const { shard: index = -1, nextSeq = 0 } = checkpoint ?? {};

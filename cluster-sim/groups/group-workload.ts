@@ -12,6 +12,7 @@ import { GroupActor, type ActorParts } from './group-actor.js';
 import { GroupBooks, recordBytes, topicName } from './group-books.js';
 import { GroupOperator } from './group-operator.js';
 import { strikeGrowth } from './growth-strikes.js';
+import { KafkaConsumer } from './kafka-consumer.js';
 import { LibraryMember } from './library-member.js';
 import { RawMember } from './raw-member.js';
 
@@ -21,7 +22,7 @@ export class GroupWorkload {
   readonly #books: GroupBooks;
   readonly #operator: GroupOperator;
   readonly #writer: TopicWriter;
-  readonly #members: readonly LibraryMember[];
+  readonly #members: readonly (LibraryMember | KafkaConsumer)[];
   readonly #rawMembers: readonly RawMember[];
   readonly #agents: AgentFleet | undefined;
   readonly #keyedWriter: KeyedWriter | undefined;
@@ -35,7 +36,10 @@ export class GroupWorkload {
     const parts = (): ActorParts => ({ cluster, books, plan, id: (id += 1), isRunning });
     this.#operator = new GroupOperator(parts());
     this.#writer = new TopicWriter(parts());
-    this.#members = Array.from({ length: plan.members }, () => new LibraryMember(parts()));
+    this.#members = [
+      ...Array.from({ length: plan.members }, () => new LibraryMember(parts())),
+      ...Array.from({ length: plan.kafkaMembers ?? 0 }, () => new KafkaConsumer(parts())),
+    ];
     this.#rawMembers = Array.from({ length: plan.rawMembers }, () => new RawMember(parts()));
     this.#agents = plan.growth && new AgentFleet(parts);
     this.#keyedWriter = plan.growth && new KeyedWriter(parts());

@@ -2,7 +2,6 @@
  * A member that makes the calls itself, and breaks the rules that the client library keeps. It falls silent while it works on,
  * commits with leases long after it has lost them, and sends old commits again. The server alone must keep the group safe.
  */
-import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { Connection } from '../../src/client/routing/connection.js';
 import { GroupStart } from '../../src/lib/proto/generated/logboom/v1/groups.js';
 import { methods } from '../../src/lib/proto/methods.js';
@@ -105,25 +104,9 @@ export class RawMember extends GroupActor {
     const { memberId, shard, generation, streamEpoch } = lease;
     const isOld = lease.nextSeq > lease.firstSeq && this.random.chance(0.2);
     if (isOld) this.cluster.count('commits of older positions sent');
-    else await this.#read(lease);
+    else await this.readOn(this.#process, lease);
     const nextSeq = isOld ? this.random.integer(lease.firstSeq, lease.nextSeq - 1) : lease.nextSeq;
     const commits = [{ generation, checkpoint: { topic, shard, nextSeq, streamEpoch } }];
     await this.#connection.unary(methods.CommitCheckpoints, { group, memberId, commits }, { idempotent: true });
-  }
-
-  async #read(lease: Lease): Promise<void> {
-    const { shard, stream, nextSeq: fromSeq } = lease;
-    try {
-      const page = await this.#process.client.readPage(stream, { fromSeq, limit: this.random.integer(1, 20) });
-      // It works on several leases of one shard by turns.
-      this.books.resumes(this.name, shard, fromSeq);
-      for (const { seq, value } of page) this.books.delivered(this.name, { shard, seq, value });
-      lease.nextSeq += page.recordCount;
-    } catch (error) {
-      if (!isLogboomError(error, 'RECORD_TRIMMED')) throw error;
-      lease.nextSeq = Number(error.facts['first_seq']);
-      this.books.resumes(this.name, shard, fromSeq);
-      this.books.lost(this.name, shard, fromSeq, lease.nextSeq);
-    }
   }
 }

@@ -217,6 +217,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'group resets without an answer',
     'groups that ended without lag',
     'holds that kept records from retention',
+    'Kafka consumers that joined again',
     'keyed appends to automatic topics',
     'leaders killed while a topic grew',
     'leases kept under a new coordinator',

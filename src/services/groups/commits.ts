@@ -4,7 +4,7 @@ import { shardName, topicShardsMax } from '../../lib/base/shards.js';
 import type { CommitResult, GroupCheckpoint } from '../../lib/proto/generated/logboom/v1/groups.js';
 import type { NativeCoordinator } from './members/coordinator.js';
 import { moveCheckpoint, seqIn } from './shards/positions.js';
-import { isReport, requireReport, type ProbeResult } from './shards/shard-probe.js';
+import { isReport, requireReport, type ProbeResult, type ShardReport } from './shards/shard-probe.js';
 import { leaseOf, type GroupDraft } from './table/draft.js';
 import { commitsMax, groupLimits, invalid, requireTopicName, requireWithin } from './table/limits.js';
 
@@ -12,6 +12,8 @@ export interface Commit {
   readonly checkpoint: GroupCheckpoint;
   /** The lease of a native member. Only such a commit is tied to a lease, and cannot move a checkpoint back. */
   readonly lease?: { readonly member: string; readonly generation: number };
+  /** Fences a Kafka consumer, which knows its epoch, but no lease. */
+  readonly mayCommit?: (draft: GroupDraft, stream: string, shard: ShardReport) => boolean;
   /** The position up to which the member has read the shard. */
   readonly pageToken?: string;
   /**
@@ -119,6 +121,7 @@ function judge(draft: GroupDraft, stream: string, commit: Commit, result: ProbeR
   const { checkpoint, lease, allowBeyondEnd = false } = commit;
   if (lease !== undefined && isFenced(draft, stream, lease)) throw fenced(stream);
   const shard = requireReport(stream, result);
+  if (commit.mayCommit?.(draft, stream, shard) === false) throw fenced(stream);
   const stored = draft.checkpoint(stream);
   // The lease belongs to an earlier stream of this name, and is about to be revoked.
   if (lease !== undefined && stored?.epoch !== shard.epoch) throw fenced(stream);

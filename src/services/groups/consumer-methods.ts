@@ -60,7 +60,7 @@ export class ConsumerMethods {
       requireToRead(caller, group, coordinator.member(group, id)?.topics);
       this.#coordination.requireToAddTopics(caller, state, group, topics);
       // If the group has native members, any Kafka consumer in it is about to be refused.
-      if (coordinator.membersOf(group).length === 0 && this.#coordination.externalMembers(group).length > 0)
+      if (!this.#coordination.hasNativeMembers(group) && this.#coordination.hasKafkaMembers(group))
         throw groupInUse(group, 'has Kafka consumers as members; stop them, or use another group');
       this.#expiry.noteUse(group);
     };
@@ -68,9 +68,12 @@ export class ConsumerMethods {
     const isFromNewest = request.start === GroupStart.GROUP_START_NEWEST;
     const heartbeat = { id, clientId, topics, isFromNewest, timeoutMs, owned, waitMs };
     return {
-      shards: await withAnySignal([signal, this.#drain], (over) =>
-        coordinator.heartbeat(group, heartbeat, over, admit),
-      ),
+      shards: await withAnySignal([signal, this.#drain], async (over) => {
+        const state = await coordinator.read(over);
+        over.throwIfAborted();
+        admit(state);
+        return (await coordinator.heartbeat(group, heartbeat, state, over)).shards;
+      }),
     };
   }
 
@@ -100,7 +103,7 @@ export class ConsumerMethods {
       if (member === '' && this.#coordination.hasMembers(group))
         throw groupInUse(group, 'has members, so only they can commit; stop them, or use another group');
     };
-    return { results: await this.#store({ group, commits, admit }, context) };
+    return { results: await this.store({ group, commits, admit }, context) };
   }
 
   async getCheckpoints(
@@ -128,7 +131,7 @@ export class ConsumerMethods {
     const coordinator = this.#coordination.toChange(group);
     return coordinator.change(group, signal, (draft) => {
       if (coordinator.membersOf(group).length > 0)
-        throw groupInUse(group, 'has native members; stop them, or use another group');
+        throw groupInUse(group, 'has members of another protocol; stop them, or use another group');
       if (isReserved(draft.stored)) requireOnName(caller, group);
       // Any reader can leave checkpoints under any name, so they do not keep it. A hold takes `admin`, and does.
       else if (reserves && draft.stored.hold.size > 0)
@@ -151,10 +154,10 @@ export class ConsumerMethods {
         throw new LogboomError('MEMBER_FENCED', `generation ${generation} of the group has ended; join it again`);
     };
     const commits = offsets.map((offset) => ({ ...offset, allowBeyondEnd: true }));
-    return this.#store({ group, commits, admit }, context);
+    return this.store({ group, commits, admit }, context);
   }
 
-  async #store(commits: Commits, { caller, signal }: CallContext): Promise<messages.CommitResult[]> {
+  async store(commits: Commits, { caller, signal }: CallContext): Promise<messages.CommitResult[]> {
     const topics = commits.commits.map(({ checkpoint }) => checkpoint.topic);
     requireOnTopics(caller, topics, 'read');
     const admit: Commits['admit'] = (draft) => {

@@ -11,7 +11,7 @@ import { leaseOf, type GroupsState } from './table/draft.js';
 import { isReserved, topicsOfGroup } from './table/group-entries.js';
 import { requireGroupName } from './table/limits.js';
 
-export type CoordinationParts = NodeServiceParts & Omit<NativeCoordinatorParts, 'stopIfBroken'>;
+export type CoordinationParts = NodeServiceParts & Omit<NativeCoordinatorParts, 'stopIfBroken' | 'hasFollowed'>;
 
 /** A group as the coordinator knows it at one moment. */
 export interface GroupView {
@@ -28,11 +28,17 @@ export class Coordination {
   readonly term: LeaderTerm<NativeCoordinator>;
   readonly #parts: CoordinationParts;
   #external: ExternalMembership | undefined;
+  #hasFollowed = false;
 
   constructor(parts: CoordinationParts) {
     this.#parts = parts;
     this.term = new LeaderTerm(systemStreams.groups, parts, {
-      begin: () => new NativeCoordinator({ ...parts, stopIfBroken: (error) => this.term.stopIfBroken(error) }),
+      begin: () =>
+        new NativeCoordinator({
+          ...parts,
+          stopIfBroken: (error) => this.term.stopIfBroken(error),
+          hasFollowed: () => this.#hasFollowed,
+        }),
       onEnded: () => this.#external?.forgetAll(),
       outlastsDrain: true,
     });
@@ -59,12 +65,28 @@ export class Coordination {
     return this.require().read(signal);
   }
 
+  /** See `NativeCoordinatorParts.hasFollowed`. */
+  noteOtherCoordinator(): void {
+    this.#hasFollowed = true;
+  }
+
   attach(membership: ExternalMembership): void {
     this.#external = membership;
   }
 
   externalMembers(group: string): readonly ExternalMember[] {
     return this.#external?.membersOf(group) ?? [];
+  }
+
+  hasNativeMembers(group: string): boolean {
+    return this.require()
+      .membersOf(group)
+      .some(({ kafka }) => kafka === undefined);
+  }
+
+  /** The members may use either of Kafka's protocols. */
+  hasKafkaMembers(group: string): boolean {
+    return this.externalMembers(group).length > 0 || this.require().membersOf(group)[0]?.kafka !== undefined;
   }
 
   hasMembers(group: string): boolean {
@@ -109,8 +131,8 @@ export class Coordination {
       for (const { topic, shard } of shards) owners.set(shardName(topic, shard), memberId);
     }
     const topics = [...new Set([...topicsOfGroup(stored), ...members.flatMap((member) => member.topics)])].sort();
-    const otherwise = external.length > 0 ? GroupProtocol.GROUP_PROTOCOL_KAFKA : GroupProtocol.GROUP_PROTOCOL_NONE;
-    const protocol = native.length > 0 ? GroupProtocol.GROUP_PROTOCOL_NATIVE : otherwise;
+    const otherwise = members.length > 0 ? GroupProtocol.GROUP_PROTOCOL_KAFKA : GroupProtocol.GROUP_PROTOCOL_NONE;
+    const protocol = this.hasNativeMembers(name) ? GroupProtocol.GROUP_PROTOCOL_NATIVE : otherwise;
     return { name, protocol, members, topics, owners };
   }
 

@@ -1,6 +1,6 @@
 /**
- * The interface for a protocol that manages the members of its groups itself, as Kafka's does. Such a protocol runs on
- * the node that coordinates groups, and stores generations and checkpoints where native groups do.
+ * The interface for Kafka's protocols, which run on the node that coordinates groups. The classic one manages the members of its
+ * groups itself, and stores generations and checkpoints where native groups do. The consumer protocol uses `KafkaMembers`.
  */
 import type { LogboomError } from '../../lib/base/errors.js';
 import type { CommitResult, GroupCheckpoint } from '../../lib/proto/generated/logboom/v1/groups.js';
@@ -12,7 +12,7 @@ export interface ExternalMember {
   /** Other members, such as the workers of Kafka Connect, name no topics, and reserve their group. */
   readonly isConsumer: boolean;
   readonly topics: readonly string[];
-  readonly shards: readonly { readonly topic: string; readonly shard: number }[];
+  readonly shards: readonly Shard[];
   readonly lastHeartbeatUnixMs: number;
 }
 
@@ -34,7 +34,101 @@ export interface ExternalMembership {
   forgetAll(): void;
 }
 
+export interface Shard {
+  readonly topic: string;
+  readonly shard: number;
+}
+
+/** The properties that a consumer declares when it joins, and may change later. */
+export interface KafkaProfile {
+  readonly clientId: string;
+  readonly clientHost: string;
+  /** The member is fenced if it keeps a revoked shard for this long. */
+  readonly rebalanceTimeoutMs: number;
+  readonly assignor: string;
+  readonly topicNames: readonly string[];
+  /** It is '' if the member has none. */
+  readonly pattern: string;
+  /** The topics that match the pattern. The member gets those that it may read. */
+  readonly matches: readonly string[];
+}
+
+export interface KafkaIdentity {
+  readonly memberId: string;
+  readonly instanceId: string | undefined;
+}
+
+export interface KafkaHeartbeat extends KafkaIdentity {
+  /** With 0 the member joins, and owns nothing. */
+  readonly epoch: number;
+  readonly sessionTimeoutMs: number;
+  /** It is undefined if the request has only changes, and the coordinator does not know the rest. */
+  readonly profile: KafkaProfile | undefined;
+  /** It is undefined if the member has not said what it owns. */
+  readonly owned: readonly Shard[] | undefined;
+}
+
+export interface KafkaAssignment {
+  readonly epoch: number;
+  readonly shards: readonly (Shard & { readonly generation: number })[];
+  /** The member has yet to give up a shard that is not among these. */
+  readonly isRevoking: boolean;
+  /** The member has shards to give up or to get. */
+  readonly isReconciling: boolean;
+}
+
+export type HeartbeatRefusal =
+  | 'unknown-member'
+  | 'fenced-epoch'
+  | 'fenced-instance'
+  | 'unreleased-instance'
+  | 'profile-missing'
+  | 'classic-members'
+  | 'native-members';
+
+export interface KafkaMember extends KafkaIdentity {
+  readonly epoch: number;
+  readonly profile: KafkaProfile | undefined;
+  /** The shards that the member may be reading. */
+  readonly shards: readonly Shard[];
+}
+
+export interface KafkaGroup {
+  /** Every member has its target. */
+  readonly isStable: boolean;
+  readonly members: readonly (KafkaMember & { readonly target: readonly Shard[] })[];
+}
+
+/** The consumers whose shards the coordinator assigns (KIP-848). Each method throws NOT_LEADER on any other node. */
+export interface KafkaMembers {
+  /** Permissions are not checked. */
+  find(group: string, memberId: string, context: RequestContext): Promise<KafkaMember | undefined>;
+  /** Returns undefined unless the group has such members. Permissions are not checked. */
+  peek(group: string): KafkaGroup | undefined;
+  /** Returns what `peek` does, if the caller may read the members' topics. */
+  describe(group: string, context: RequestContext): Promise<KafkaGroup | undefined>;
+  heartbeat(
+    group: string,
+    heartbeat: KafkaHeartbeat,
+    context: RequestContext,
+  ): Promise<KafkaAssignment | HeartbeatRefusal>;
+  /**
+   * Returns whether there was such a member. The member id of a static one may be ''.
+   *
+   * @param willReturn lets a static member keep its shards for the rest of its session
+   */
+  leave(group: string, member: KafkaIdentity, willReturn: boolean, context: RequestContext): Promise<boolean>;
+  /** A commit gets MEMBER_FENCED unless the member has had the shard since that epoch, or its topic is not the group's to assign. */
+  commit(
+    group: string,
+    member: Pick<KafkaMember, 'memberId' | 'epoch'>,
+    commits: readonly ExternalCommit[],
+    context: RequestContext,
+  ): Promise<CommitResult[]>;
+}
+
 export interface ExternalGroups {
+  readonly members: KafkaMembers;
   /** Returns the id of the node that coordinates all groups. @throws LogboomError if none is known in time */
   coordinator(signal: AbortSignal): Promise<string>;
   readonly isCoordinator: boolean;

@@ -19,6 +19,7 @@ import { Coordination } from './coordination.js';
 import { Expiry } from './expiry.js';
 import type { ExternalGroups } from './external-groups.js';
 import { Holds } from './holds.js';
+import { KafkaMethods } from './kafka-methods.js';
 import { LagMetrics } from './lag.js';
 import { OperatorMethods } from './operator-methods.js';
 import { ShardProbe } from './shards/shard-probe.js';
@@ -96,14 +97,24 @@ export class GroupService implements NodeService<'GroupService'> {
     this.groupTopics = serveTopics('group-topics', groupTopicsIn);
     this.shared = { table, probe };
     this.methods = methodsOf(consumers, operators);
-    this.external = this.#externalGroups(consumers, operators, table, partitionId);
+    this.external = this.#externalGroups(
+      consumers,
+      new KafkaMethods(coordination, consumers, expiry, featureLevel),
+      operators,
+      table,
+      partitionId,
+    );
     const reportLag = async (): Promise<void> => {
       const { coordinator } = coordination;
       if (coordinator === undefined) lag.clear();
       else await lag.report(await table.readApplied(), coordinator.signal);
     };
+    const tick = async (): Promise<void> => {
+      if (cluster.leaders.routeOf(partitionId())?.type === 'remote') coordination.noteOtherCoordinator();
+      await coordination.coordinator?.tick();
+    };
     this.#rounds = [
-      this.#every(tickMs, async () => coordination.coordinator?.tick()),
+      this.#every(tickMs, tick),
       this.#every(tickMs, () => expiry.sweep()),
       this.#every(lagMs, () => Promise.all([reportLag(), this.holds.refresh()])),
     ];
@@ -130,6 +141,7 @@ export class GroupService implements NodeService<'GroupService'> {
 
   #externalGroups(
     consumers: ConsumerMethods,
+    kafka: KafkaMethods,
     operators: OperatorMethods,
     table: GroupTable,
     partitionId: () => PartitionId,
@@ -137,6 +149,17 @@ export class GroupService implements NodeService<'GroupService'> {
     const { leaders } = this.#parts.cluster;
     const coordination = this.#coordination;
     return {
+      members: {
+        find: (group, id, context) => this.#call('GroupHeartbeat', context, (call) => kafka.find(group, id, call)),
+        peek: (group) => kafka.peek(group),
+        describe: (group, context) => this.#call('DescribeGroup', context, (call) => kafka.describe(group, call)),
+        heartbeat: (group, heartbeat, context) =>
+          this.#call('GroupHeartbeat', context, (call) => kafka.heartbeat(group, heartbeat, call)),
+        leave: (group, member, willReturn, context) =>
+          this.#call('LeaveGroup', context, (call) => kafka.leave(group, member, willReturn, call)),
+        commit: (group, member, commits, context) =>
+          this.#call('CommitCheckpoints', context, (call) => kafka.commit(group, member, commits, call)),
+      },
       coordinator: async (signal) => {
         await leaders.await(partitionId(), signal);
         const nodeId = leaders.leaderOf(partitionId());

@@ -107,7 +107,7 @@ export class OperatorMethods {
     await Promise.all(streams.map(async (stream) => requireReport(stream, await coordinator.shards.refresh(stream))));
     const resets = await coordinator.change(group, signal, (draft) => {
       this.#coordination.requireToAddTopics(caller, draft.state, group, streams.map(topicOfStream));
-      if (this.#coordination.externalMembers(group).length > 0)
+      if (this.#coordination.hasKafkaMembers(group))
         throw groupInUse(group, 'has Kafka consumers as members, which would not notice a reset; stop them first');
       const planned = targets.map(({ stream, shard, seq }) => resetShard(draft, stream, shard, seq));
       if (request.shards.length === 0) noteShardCounts(draft, streams);

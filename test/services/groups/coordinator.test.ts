@@ -48,18 +48,20 @@ class Rig {
       probe,
       cluster: { featureLevel: () => 6 },
       stopIfBroken: () => {},
+      hasFollowed: () => true,
     });
     onTestFinished(() => this.coordinator.end(new LogboomError('NOT_LEADER', 'the test is over', { retryAfterMs: 1 })));
   }
 
-  beat(
+  async beat(
     group: string,
     topics: readonly string[],
     owned: MemberHeartbeat['owned'] = [],
     id = 'a',
   ): Promise<AssignedShard[]> {
     const heartbeat = { id, clientId: '', topics, isFromNewest: false, timeoutMs: 10_000, owned, waitMs: 0 };
-    return this.coordinator.heartbeat(group, heartbeat, this.coordinator.signal, () => {});
+    const { signal } = this.coordinator;
+    return (await this.coordinator.heartbeat(group, heartbeat, await this.coordinator.read(signal), signal)).shards;
   }
 }
 

@@ -21,11 +21,16 @@ export interface NativeCoordinatorParts {
   readonly cluster: { readonly featureLevel: () => number };
   /** See `LeaderTerm.stopIfBroken`. */
   readonly stopIfBroken: (error: unknown) => void;
+  /**
+   * Whether this process has seen another node coordinate. If not, the cluster may have started from a backup. A Kafka consumer
+   * would not notice that, so it loses its leases and continues from the checkpoints.
+   */
+  readonly hasFollowed: () => boolean;
 }
 
 export interface MemberHeartbeat extends Pick<
   NativeMember,
-  'id' | 'clientId' | 'topics' | 'isFromNewest' | 'timeoutMs'
+  'id' | 'clientId' | 'topics' | 'isFromNewest' | 'timeoutMs' | 'kafka'
 > {
   readonly owned: readonly ShardLease[];
   readonly waitMs: number;
@@ -93,6 +98,11 @@ export class NativeCoordinator {
     return this.#running.get(group)?.group.members.get(id);
   }
 
+  /** Returns the streams that the member is to own. */
+  targetOf(group: string, id: string): readonly string[] {
+    return this.#running.get(group)?.group.targetOf(id) ?? [];
+  }
+
   /** See `ShardProbe.hasGoneBack`. */
   hasGoneBack(stream: string, pageToken: string): Promise<boolean> {
     return this.#parts.probe.hasGoneBack(stream, pageToken, this.signal);
@@ -128,18 +138,15 @@ export class NativeCoordinator {
   /**
    * Every response is read linearizably, so a deposed coordinator renews no lease.
    *
-   * @param admit throws if the member may not join now
+   * @param state what `read` has returned in this turn of the event loop
    */
   async heartbeat(
     name: string,
     heartbeat: MemberHeartbeat,
+    state: GroupsState,
     signal: AbortSignal,
-    admit: (state: GroupsState) => void,
-  ): Promise<AssignedShard[]> {
+  ): Promise<{ shards: AssignedShard[]; state: GroupsState }> {
     const { clock } = this.#parts.environment;
-    const state = await this.read(signal);
-    signal.throwIfAborted();
-    admit(state);
     const { running, member } = this.#recordHeartbeat(name, heartbeat, state);
     if (!member.isReady) await this.#subscribe(running, member);
     else if (running.group.hasLeaseToPass(state, clock.monotonicMs())) await this.#rebalance(running);
@@ -154,12 +161,12 @@ export class NativeCoordinator {
         const newest = await this.read(signal);
         signal.throwIfAborted();
         if (member.refusal !== undefined) throw member.refusal;
-        if (this.member(name, member.id) !== member) return [];
+        if (this.member(name, member.id) !== member) return { shards: [], state: newest };
         const shards = running.group.shardsOf(member, newest);
         const assigned = new Map(shards.map(({ stream, lease }) => [stream, lease?.generation ?? 0]));
         if (clock.monotonicMs() >= untilMs || !isDeepStrictEqual(assigned, owned)) {
           for (const [stream, generation] of assigned) member.held.set(stream, generation);
-          return shards;
+          return { shards, state: newest };
         }
         await withAnySignal([signal, this.signal, woken.signal], (over) =>
           sleep(clock, Math.ceil(untilMs - clock.monotonicMs()), over),
@@ -216,7 +223,8 @@ export class NativeCoordinator {
     this.#hasAdopted = true;
     const nowMs = this.#parts.environment.clock.monotonicMs();
     for (const name of state.entries.groupNames()) {
-      if (state.entries.group(name).lease.size > 0) this.#start(name).group.adopt(state, nowMs);
+      if (state.entries.group(name).lease.size > 0)
+        this.#start(name).group.adopt(state, nowMs, this.#parts.hasFollowed());
     }
     return state;
   }
@@ -233,7 +241,7 @@ export class NativeCoordinator {
     state: GroupsState,
   ): { running: Running; member: NativeMember } {
     const { clock } = this.#parts.environment;
-    const { id, clientId, topics, isFromNewest, timeoutMs } = heartbeat;
+    const { id, clientId, topics, isFromNewest, timeoutMs, kafka } = heartbeat;
     const known = this.member(name, id);
     if (known === undefined) {
       const all = [...this.#running.values()].reduce((sum, { group }) => sum + group.members.size, 0);
@@ -254,7 +262,7 @@ export class NativeCoordinator {
     const held = new Map(
       [...heldOf(heartbeat.owned)].filter(([stream]) => leaseOf(state, name, stream)?.member === id),
     );
-    Object.assign(member, { clientId, isFromNewest, timeoutMs, held, ...heard });
+    Object.assign(member, { clientId, isFromNewest, timeoutMs, held, kafka, ...heard });
     if (!isSame) Object.assign(member, { topics, isReady: false });
     return { running, member };
   }

@@ -6,6 +6,7 @@ import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
 import type { AssignedShard, ShardLease } from '../../../lib/proto/generated/logboom/v1/groups.js';
+import type { KafkaProfile } from '../external-groups.js';
 import { leaseStartOf, moveCheckpoint } from '../shards/positions.js';
 import type { ShardCache } from '../shards/shard-cache.js';
 import { isReport, type ShardReport } from '../shards/shard-probe.js';
@@ -36,7 +37,23 @@ export interface NativeMember {
   readonly verified: Map<string, number>;
   /** The limit that the member's topics would have exceeded, if it was removed for that reason. */
   refusal?: LogboomError;
+  /** The member is a Kafka consumer that leaves the assignment to the coordinator. */
+  kafka?: KafkaState | undefined;
 }
+
+export interface KafkaState {
+  readonly instanceId: string | undefined;
+  epoch: number;
+  /** It is undefined for an owner that has sent this coordinator no heartbeat yet. */
+  readonly profile: KafkaProfile | undefined;
+  /** The streams of the last response. */
+  told: ReadonlySet<string>;
+  /** A static member has stopped, and keeps its shards for its next run. */
+  isAway: boolean;
+}
+
+/** Whether the member is a Kafka consumer that this coordinator knows to be running. */
+export const isPresent = ({ kafka }: NativeMember): boolean => kafka?.profile !== undefined && !kafka.isAway;
 
 export type KnownShards = Pick<ShardCache, 'get' | 'shardsOf'>;
 
@@ -54,6 +71,8 @@ export class LiveGroup {
   readonly members = new Map<string, NativeMember>();
   /** The member that is to own each stream. */
   #target = new Map<string, string>();
+  /** Caches the inverse of `#target`. */
+  #targets: Map<string, string[]> | undefined;
   /** The leases that heartbeat responses no longer list, by stream. A revocation is never undone. */
   readonly #revoked = new Map<string, { readonly generation: number; readonly sinceMs: number }>();
   /**
@@ -70,15 +89,28 @@ export class LiveGroup {
     return topicsOfAll(this.members.values());
   }
 
+  /** Returns the streams that the member is to own. */
+  targetOf(id: string): readonly string[] {
+    if (this.#targets === undefined) {
+      this.#targets = new Map([...this.#target.values()].map((owner) => [owner, []]));
+      for (const [stream, owner] of this.#target) this.#targets.get(owner)?.push(stream);
+    }
+    return this.#targets.get(id) ?? [];
+  }
+
   /** The owners that an earlier coordinator has stored get one session timeout to send a heartbeat. */
-  adopt(state: GroupsState, nowMs: number): void {
+  adopt(state: GroupsState, nowMs: number, withKafka: boolean): void {
     for (const stream of state.entries.group(this.name).lease.keys()) {
       const lease = leaseOf(state, this.name, stream);
-      if (lease === undefined) continue;
+      if (lease === undefined || (lease.kafka !== undefined && !withKafka)) continue;
       const member = this.members.get(lease.member) ?? this.add(lease.member, lease.timeoutMs, nowMs);
       const topic = topicOfStream(stream);
       if (!member.topics.includes(topic)) member.topics = [...member.topics, topic].sort();
       member.held.set(stream, lease.generation);
+      if (lease.kafka === undefined) continue;
+      const { instanceId, memberEpoch } = lease.kafka;
+      const epoch = Math.max(memberEpoch, member.kafka?.epoch ?? 0);
+      member.kafka = { instanceId, epoch, profile: undefined, told: new Set(), isAway: false };
     }
   }
 
@@ -98,7 +130,8 @@ export class LiveGroup {
       if (lease?.member !== member.id) continue;
       const { generation } = lease;
       const topic = topicOfStream(stream);
-      const start = checkpoint.get(stream);
+      // A Kafka consumer asks for its checkpoints itself.
+      const start = lease.kafka ? { seq: 0, epoch: lease.kafka.streamEpoch } : checkpoint.get(stream);
       const isRevoked = this.#revoked.get(stream)?.generation === generation;
       if (isRevoked || start === undefined || !member.topics.includes(topic)) continue;
       const own = { topic, shard: shardIndexOf(stream), generation };
@@ -194,15 +227,35 @@ export class LiveGroup {
 
   /** A shard whose leader has not responded yet is assigned too, so that the others need not move when it does. */
   #reassign(state: GroupsState, shards: KnownShards): void {
+    const successors = this.#replaceStaticMembers();
     const members = this.#readyMembers();
     const assignable = [...topicsOfAll(members)].sort().flatMap((topic) =>
       (shards.shardsOf(topic) ?? []).flatMap((stream) => {
         const holder = leaseOf(state, this.name, stream)?.member;
         const isOut = shards.get(stream) === 'missing' || this.members.get(holder ?? '')?.isReady === false;
-        return isOut ? [] : [{ stream, topic, owner: this.#target.get(stream) ?? holder }];
+        const owner = this.#target.get(stream) ?? holder;
+        return isOut ? [] : [{ stream, topic, owner: successors.get(owner) ?? owner }];
       }),
     );
     this.#target = assign(members, assignable);
+    this.#targets = undefined;
+  }
+
+  /** Removes the earlier runs of static members whose next run is ready, and returns the new id for each old one. */
+  #replaceStaticMembers(): Map<string | undefined, string> {
+    const running = new Map(
+      this.#readyMembers()
+        .filter(isPresent)
+        .map(({ id, kafka }) => [kafka?.instanceId, id]),
+    );
+    const successors = new Map<string | undefined, string>();
+    for (const { id, kafka } of this.members.values()) {
+      const successor = kafka?.instanceId === undefined ? undefined : running.get(kafka.instanceId);
+      if (successor === undefined || successor === id) continue;
+      this.members.delete(id);
+      successors.set(id, successor);
+    }
+    return successors;
   }
 
   #isKept(draft: GroupDraft, stream: string, lease: StoredLease, shards: KnownShards): boolean {
@@ -212,7 +265,8 @@ export class LiveGroup {
     if (!owner.topics.includes(topic)) return false;
     if (!owner.isReady || shards.shardsOf(topic) === undefined) return true;
     const shard = shards.get(stream);
-    const isCreatedAgain = isReport(shard) && shard.epoch !== draft.checkpoint(stream)?.epoch;
+    const leasedEpoch = owner.kafka ? lease.kafka?.streamEpoch : draft.checkpoint(stream)?.epoch;
+    const isCreatedAgain = isReport(shard) && shard.epoch !== leasedEpoch;
     return this.#target.get(stream) === owner.id && !isCreatedAgain;
   }
 
@@ -231,7 +285,8 @@ export class LiveGroup {
       return false;
     }
     const owner = this.members.get(member);
-    return owner?.held.get(stream) !== generation || nowMs - revoked.sinceMs >= owner.timeoutMs;
+    if (owner?.held.get(stream) !== generation) return true;
+    return nowMs - revoked.sinceMs >= (owner.kafka?.profile?.rebalanceTimeoutMs ?? owner.timeoutMs);
   }
 
   /** The start is stored with the lease, so that the next owner begins there too if this one commits nothing. */
@@ -239,7 +294,7 @@ export class LiveGroup {
     draft: GroupDraft,
     stream: string,
     shard: ShardReport,
-    { id, topics, timeoutMs, isFromNewest }: NativeMember,
+    { id, topics, timeoutMs, isFromNewest, kafka }: NativeMember,
   ): void {
     assert(
       topics.includes(topicOfStream(stream)),
@@ -250,6 +305,9 @@ export class LiveGroup {
       before === undefined || this.#revoked.get(stream)?.generation === before.generation,
       () => `group ${this.name}: ${id} gets ${stream}, which was not revoked from ${before?.member}`,
     );
+    // Without a checkpoint, a Kafka consumer begins where its `auto.offset.reset` says.
+    if (kafka !== undefined)
+      return draft.grant(stream, { member: id, timeoutMs }, { streamEpoch: shard.epoch, instanceId: kafka.instanceId });
     const checkpoint = draft.checkpoint(stream);
     const isNewShard = shardIndexOf(stream) >= (draft.stored.subscribed.get(topicOfStream(stream)) ?? Infinity);
     const seq = leaseStartOf(shard, { checkpoint, isNewShard, isFromNewest });

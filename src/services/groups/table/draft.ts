@@ -4,7 +4,7 @@ import { assert } from '../../../lib/base/assert.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import { groupKeyOf, kinds, metadataBytesOf, topicsOfGroup } from './group-entries.js';
 import type { CommittedPosition, GroupGeneration, GroupEntries, GroupEntryKind, StoredLease } from './group-entries.js';
-import type { StoredGroup, GroupTableValue, GroupTableValues } from './group-entries.js';
+import type { KafkaLease, StoredGroup, GroupTableValue, GroupTableValues } from './group-entries.js';
 import { requireCapacity } from './limits.js';
 
 export type GroupTable = SystemTable<GroupTableValue, GroupEntries>;
@@ -82,22 +82,29 @@ export class GroupDraft {
    * Gives a shard a new lease. Its generation is above all that any group had. The clock keeps it above those that a restore
    * has made the table forget.
    */
-  grant(stream: string, { member, timeoutMs }: Pick<StoredLease, 'member' | 'timeoutMs'>): void {
+  grant(
+    stream: string,
+    { member, timeoutMs }: Pick<StoredLease, 'member' | 'timeoutMs'>,
+    kafka?: Omit<KafkaLease, 'memberEpoch'>,
+  ): void {
     const generation = this.#generation(Math.max(this.#newest('native', '') + 1, this.nowUnixMs));
     const fenced = leaseOf(this.state, this.name, stream)?.generation ?? 0;
     assert(
       generation.generation > fenced,
       () => `group ${this.name}: generation ${generation.generation} of ${stream} does not fence ${fenced}`,
     );
-    assert(this.checkpoint(stream) !== undefined, () => `group ${this.name}: ${stream} is leased without a checkpoint`);
     this.set('generation', 'native', generation, '');
-    this.set('lease', stream, { member, timeoutMs, ...generation });
+    const lease = { member, timeoutMs, ...generation };
+    if (kafka !== undefined)
+      return this.set('lease', stream, { ...lease, kafka: { ...kafka, memberEpoch: this.beginExternalGeneration() } });
+    assert(this.checkpoint(stream) !== undefined, () => `group ${this.name}: ${stream} is leased without a checkpoint`);
+    this.set('lease', stream, lease);
     this.endExternalGeneration();
   }
 
   /**
    * Picks a generation as `grant` does, but counts for each group separately, because Kafka's generations have few
-   * bits.
+   * bits. Members' epochs are such generations too.
    */
   beginExternalGeneration(isReserved = false): number {
     const seconds = Math.min(Math.floor((this.nowUnixMs - externalClock.fromUnixMs) / 1000), externalClock.secondsMax);

@@ -33,6 +33,16 @@ export interface StoredLease extends GroupGeneration {
   readonly member: string;
   /** How long a new coordinator waits for the member. */
   readonly timeoutMs: number;
+  /** The member is a Kafka consumer. Such leases are stored from feature level 6 on. */
+  readonly kafka?: KafkaLease;
+}
+
+export interface KafkaLease {
+  /** The member's epoch is at least this from the response on that tells it of the lease. */
+  readonly memberEpoch: number;
+  /** The epoch of the shard's stream. The shard may have no checkpoint that could name it. */
+  readonly streamEpoch: number;
+  readonly instanceId?: string | undefined;
 }
 
 export interface LastUse {

@@ -6,6 +6,7 @@ import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler, type Handler, type KafkaParts } from '../wire/handler.js';
 import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
 import type { ClassicGroup } from './classic-group.js';
+import { stateOf } from './consumer-describe.js';
 import { consumerProtocolType, encodeAssignment, encodeSubscription } from './consumer-protocol.js';
 import type { ClassicCoordinator } from './coordinator.js';
 import { forEachGroup } from './each-group.js';
@@ -68,7 +69,7 @@ async function deleteOffsets(
 }
 
 async function describe(
-  { api }: KafkaParts,
+  { api, groups }: KafkaParts,
   coordinator: ClassicCoordinator,
   name: string,
   context: RequestContext,
@@ -77,7 +78,9 @@ async function describe(
   if (classic.groupState !== 'Empty') return classic;
   try {
     const { group, members, shards } = await api.call('DescribeGroup', { group: name }, coordinator.bounded(context));
-    if (group?.protocol !== GroupProtocol.GROUP_PROTOCOL_NATIVE) return classic;
+    // Tools that lack ConsumerGroupDescribe see a group of the consumer protocol as they see a native one.
+    if (group?.protocol !== GroupProtocol.GROUP_PROTOCOL_NATIVE && groups.members.peek(name) === undefined)
+      return classic;
     return {
       groupState: 'Stable',
       protocolType: consumerProtocolType,
@@ -132,13 +135,17 @@ async function list(
     summaries.push(...page.groups);
     pageToken = page.nextPageToken;
   } while (pageToken !== '');
-  const groups = summaries.map(({ name, protocol }) => ({
-    groupId: name,
-    protocolType: coordinator.find(name)?.protocolType ?? consumerProtocolType,
-    groupState:
-      protocol === GroupProtocol.GROUP_PROTOCOL_NATIVE ? 'Stable' : (coordinator.find(name)?.state ?? 'Empty'),
-    groupType: 'classic',
-  }));
+  const groups = summaries.map(({ name, protocol }) => {
+    const listed = { groupId: name, protocolType: coordinator.find(name)?.protocolType ?? consumerProtocolType };
+    const assigned = parts.groups.members.peek(name);
+    if (assigned !== undefined) return { ...listed, groupState: stateOf(assigned), groupType: 'consumer' };
+    const isNative = protocol === GroupProtocol.GROUP_PROTOCOL_NATIVE;
+    return {
+      ...listed,
+      groupState: isNative ? 'Stable' : (coordinator.find(name)?.state ?? 'Empty'),
+      groupType: 'classic',
+    };
+  });
   const isState = matcher(statesFilter);
   const isType = matcher(typesFilter);
   return { groups: groups.filter(({ groupState, groupType }) => isState(groupState) && isType(groupType)) };

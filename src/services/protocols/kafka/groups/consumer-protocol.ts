@@ -1,6 +1,7 @@
 /** The bytes that Kafka's consumers exchange through their group. Every version begins with these fields; the rest is ignored. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { isSystemStream, topicOfStream, topicShardsMax } from '../../../../lib/base/shards.js';
+import type { Shard } from '../../../groups/external-groups.js';
 import { KafkaReader, KafkaWriter } from '../wire/bytes.js';
 import { array, bytes, int16, int32, string, struct, type KafkaField } from '../wire/schema.js';
 
@@ -9,10 +10,7 @@ export const consumerProtocolType = 'consumer';
 /** Members of any other type exchange bytes that name no topics, so their group is reserved by its name. */
 export const isReserving = (protocolType = consumerProtocolType): boolean => protocolType !== consumerProtocolType;
 
-export interface Shard {
-  readonly topic: string;
-  readonly shard: number;
-}
+export type { Shard };
 
 const subscription = struct({ version: int16, topics: array(string) });
 const assignment = struct({ version: int16, topics: array({ name: string, partitions: array(int32) }) });

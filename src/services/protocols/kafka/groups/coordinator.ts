@@ -61,7 +61,7 @@ export class ClassicCoordinator implements ExternalMembership {
   ): Promise<Result> {
     const allowed = new Set([...topics, ...this.#topicsOf(name)]);
     for (;;) {
-      this.#requireActive();
+      this.requireActive();
       const reserves = isReserving(protocolType) || this.#isReserved(name);
       await this.#parts.groups.authorize(name, [...allowed], this.bounded(context), reserves);
       // A member with further topics, or of another type, may have joined meanwhile.
@@ -69,7 +69,7 @@ export class ClassicCoordinator implements ExternalMembership {
       for (const topic of this.#topicsOf(name)) allowed.add(topic);
       if (allowed.size === size && (reserves || !this.#isReserved(name))) break;
     }
-    this.#requireActive();
+    this.requireActive();
     const group = this.#groups.get(name) ?? this.#create(name);
     try {
       return act(group);
@@ -116,7 +116,7 @@ export class ClassicCoordinator implements ExternalMembership {
     this.forgetAll();
   }
 
-  #requireActive(): void {
+  requireActive(): void {
     if (!this.isActive) throw new KafkaRefusal(ErrorCode.notCoordinator);
   }
 

@@ -1,4 +1,5 @@
 /** Handles JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
+import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import { fifthFeatureLevel, requireFeatureLevel } from '../../../../lib/base/feature-level.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
@@ -32,7 +33,11 @@ export function membershipHandlers(parts: KafkaParts, coordinator: ClassicCoordi
     ),
     handler(leaveGroup, (request, { context, version }) =>
       coordinator
-        .withGroup(request.groupId, [], context, (group) => leave(parts, group, request, version))
+        .withGroup(request.groupId, [], context, (group) =>
+          version >= 3 && group.isUnused
+            ? removeConsumers(parts, request, coordinator.bounded(context))
+            : leave(parts, group, request, version),
+        )
         .catch(failed),
     ),
   ];
@@ -146,4 +151,19 @@ function leave(
     }
   });
   return { members };
+}
+
+/** Operators remove members of the consumer protocol with this request too. */
+async function removeConsumers(
+  { groups }: KafkaParts,
+  request: KafkaRequestOf<typeof leaveGroup>,
+  context: RequestContext,
+): Promise<ResponseInit<typeof leaveGroup>> {
+  if (request.members.length > classicGroupLimits.membersPerGroup) throw new KafkaRefusal(ErrorCode.invalidRequest);
+  const members = request.members.map(async ({ memberId, groupInstanceId }) => {
+    const identity = { memberId, instanceId: groupInstanceId ?? undefined };
+    const wasMember = await groups.members.leave(request.groupId, identity, false, context);
+    return { memberId, groupInstanceId, errorCode: wasMember ? ErrorCode.none : ErrorCode.unknownMemberId };
+  });
+  return { members: await Promise.all(members) };
 }

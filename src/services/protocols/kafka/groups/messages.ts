@@ -1,5 +1,7 @@
 /** The messages about groups and their offsets. */
+import { sixthFeatureLevel } from '../../../../lib/base/feature-level.js';
 import { array, bool, bytes, defineApi, int16, int32, int64, int8, string } from '../wire/schema.js';
+import { nullableStruct, struct, uuid } from '../wire/schema.js';
 
 const errorCode = int16;
 const throttleTimeMs = int32;
@@ -231,5 +233,77 @@ export const offsetDelete = defineApi({
     errorCode,
     throttleTimeMs,
     topics: array({ name: string, partitions: array({ partitionIndex: int32, errorCode }) }),
+  },
+});
+
+const partitionsById = array({ topicId: uuid, partitions: array(int32) });
+
+/** In a request, null or -1 means that the field is as in the last one. */
+export const consumerGroupHeartbeat = defineApi({
+  key: 68,
+  name: 'ConsumerGroupHeartbeat',
+  versions: [0, 1],
+  flexibleFrom: 0,
+  featureLevel: sixthFeatureLevel,
+  request: {
+    groupId: string,
+    memberId: string,
+    memberEpoch: int32,
+    instanceId: nullableString,
+    rackId: nullableString,
+    rebalanceTimeoutMs: int32.default(-1),
+    subscribedTopicNames: array(string).nullable(),
+    subscribedTopicRegex: nullableString.from(1),
+    serverAssignor: nullableString,
+    topicPartitions: partitionsById.nullable(),
+  },
+  response: {
+    throttleTimeMs,
+    errorCode,
+    errorMessage: nullableString,
+    memberId: nullableString,
+    memberEpoch: int32,
+    heartbeatIntervalMs: int32,
+    assignment: nullableStruct({ topicPartitions: partitionsById }),
+  },
+});
+
+const describedAssignment = struct({
+  topicPartitions: array({ topicId: uuid, topicName: string, partitions: array(int32) }),
+});
+
+export const consumerGroupDescribe = defineApi({
+  key: 69,
+  name: 'ConsumerGroupDescribe',
+  versions: [0, 1],
+  flexibleFrom: 0,
+  featureLevel: sixthFeatureLevel,
+  request: { groupIds: array(string), includeAuthorizedOperations: bool },
+  response: {
+    throttleTimeMs,
+    groups: array({
+      errorCode,
+      errorMessage: nullableString,
+      groupId: string,
+      groupState: string,
+      groupEpoch: int32,
+      assignmentEpoch: int32,
+      assignorName: string,
+      members: array({
+        memberId: string,
+        instanceId: nullableString,
+        rackId: nullableString,
+        memberEpoch: int32,
+        clientId: string,
+        clientHost: string,
+        subscribedTopicNames: array(string),
+        subscribedTopicRegex: nullableString,
+        assignment: describedAssignment,
+        targetAssignment: describedAssignment,
+        // 1 stands for a member of the consumer protocol.
+        memberType: int8.from(1).default(1),
+      }),
+      authorizedOperations: int32.default(-(2 ** 31)),
+    }),
   },
 });

@@ -19,7 +19,8 @@ import { senderOf } from './membership.js';
 import { offsetCommit, offsetFetch } from './messages.js';
 import { groupErrorCode } from './refusal.js';
 
-type CommitRequest = KafkaRequestOf<typeof offsetCommit>;
+/** Unless the member is a classic one, `generationId` is its epoch. */
+type CommitRequest = KafkaRequestOf<typeof offsetCommit> & { readonly isClassic: boolean };
 type PartitionCommit = CommitRequest['topics'][number]['partitions'][number];
 
 interface ShardCommit {
@@ -37,6 +38,7 @@ interface ShardCommit {
  */
 const noOffset = -1;
 const earliest = -2;
+const memberEpochsFromVersion = 9;
 const lookupsAtOnce = 128;
 /**
  * This many commits are checked per turn of the event loop, on the consensus thread. A request is not atomic in Kafka
@@ -46,7 +48,10 @@ const commitsAtOnce = 500;
 
 export function offsetHandlers(parts: KafkaParts, coordinator: ClassicCoordinator): Handler[] {
   return [
-    handler(offsetCommit, (request, { context }) => commit(parts, coordinator, request, coordinator.bounded(context))),
+    handler(offsetCommit, (request, { context, version }) => {
+      const isClassic = version < memberEpochsFromVersion || coordinator.find(request.groupId) !== undefined;
+      return commit(parts, coordinator, { ...request, isClassic }, coordinator.bounded(context));
+    }),
     handler(offsetFetch, async (request, { context, version }) => {
       if (version < 8) return fetchOffsets(parts, request, coordinator.bounded(context));
       const asked = new Map(request.groups.map(({ groupId, topics }) => [groupId, topics]));
@@ -58,18 +63,20 @@ export function offsetHandlers(parts: KafkaParts, coordinator: ClassicCoordinato
   ];
 }
 
-const commitCodes = {
+const commitCodesOf = ({ isClassic }: CommitRequest): Record<string, ErrorCode> => ({
   // Kafka responds with this code to a commit from outside a group that has members.
   GROUP_IN_USE: ErrorCode.unknownMemberId,
   GROUP_LIMIT_REACHED: ErrorCode.invalidCommitOffsetSize,
-};
+  // Clients would repeat the commit after STALE_MEMBER_EPOCH, although the partition is lost.
+  ...(!isClassic && { MEMBER_FENCED: ErrorCode.unknownMemberId }),
+});
 
-function codeOfResult(parts: KafkaParts, result: CommitResult | undefined): ErrorCode {
+function codeOfResult(parts: KafkaParts, request: CommitRequest, result: CommitResult | undefined): ErrorCode {
   if (result === undefined) return ErrorCode.unknownServerError;
   const { reason, message } = result;
   return reason === ''
     ? ErrorCode.none
-    : groupErrorCode(parts, new LogboomError(reason as Reason, message), commitCodes);
+    : groupErrorCode(parts, new LogboomError(reason as Reason, message), commitCodesOf(request));
 }
 
 /** Returns an error code for a partition or offset that no checkpoint can hold. */
@@ -111,9 +118,9 @@ async function commit(
     const some = valid.slice(codes.length, codes.length + commitsAtOnce);
     try {
       const results = await store(parts, coordinator, request, some, context);
-      codes.push(...some.map((_, index) => codeOfResult(parts, results[index])));
+      codes.push(...some.map((_, index) => codeOfResult(parts, request, results[index])));
     } catch (error) {
-      const code = groupErrorCode(parts, error, commitCodes);
+      const code = groupErrorCode(parts, error, commitCodesOf(request));
       while (codes.length < valid.length) codes.push(code);
     }
   }
@@ -178,6 +185,10 @@ async function store(
   // A consumer that chooses its partitions itself, as Flink does, has no generation. Any node takes its commits.
   if (generationId < 0) {
     return (await api.call('CommitCheckpoints', { group: groupId, commits, allowBeyondEnd: true }, context)).results;
+  }
+  if (!request.isClassic) {
+    coordinator.requireActive();
+    return await groups.members.commit(groupId, { memberId: request.memberId, epoch: generationId }, commits, context);
   }
   return await coordinator.withGroup(groupId, [], context, (group) => {
     group.admitCommit(senderOf(request));

@@ -12,6 +12,8 @@ import { logDirsHandler } from '../cluster/log-dirs.js';
 import { metadataHandlers } from '../cluster/metadata.js';
 import { topicAdminHandlers } from '../cluster/topic-admin.js';
 import { adminHandlers } from '../groups/admin.js';
+import { consumerDescribeHandler } from '../groups/consumer-describe.js';
+import { consumerHeartbeatHandler } from '../groups/consumer-heartbeat.js';
 import { ClassicCoordinator } from '../groups/coordinator.js';
 import { findCoordinatorHandler } from '../groups/find-coordinator.js';
 import { classicGroupLimits } from '../groups/limits.js';
@@ -56,7 +58,7 @@ function allHandlers(parts: KafkaClusterParts): Handler[] {
   ]);
 }
 
-/** These handlers serve Kafka's classic consumer groups and their offsets. */
+/** These handlers serve Kafka's consumer groups and their offsets. */
 function groupHandlers(parts: KafkaParts): Handler[] {
   const coordinator = new ClassicCoordinator({
     clock: parts.environment.clock,
@@ -71,6 +73,8 @@ function groupHandlers(parts: KafkaParts): Handler[] {
     ...offsetHandlers(parts, coordinator),
     ...membershipHandlers(parts, coordinator),
     ...adminHandlers(parts, coordinator),
+    consumerHeartbeatHandler(parts, coordinator),
+    consumerDescribeHandler(parts, coordinator),
   ];
 }
 

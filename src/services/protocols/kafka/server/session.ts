@@ -194,6 +194,7 @@ export class KafkaSession {
 
   #versions(errorCode: ErrorCode): ResponseInit<typeof apiVersions> {
     const apiKeys = this.#handlers
+      .filter(({ api }) => (api.featureLevel ?? 0) <= this.#parts.featureLevel())
       .map(({ api: { key, versions } }) => ({ apiKey: key, minVersion: versions[0], maxVersion: versions[1] }))
       .sort((one, other) => one.apiKey - other.apiKey);
     return { errorCode, apiKeys };

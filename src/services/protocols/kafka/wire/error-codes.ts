@@ -62,7 +62,11 @@ export const ErrorCode = {
   groupSubscribedToTopic: 86,
   invalidRecord: 87,
   unknownTopicId: 100,
+  fencedMemberEpoch: 110,
+  unreleasedInstanceId: 111,
+  unsupportedAssignor: 112,
   unsupportedEndpointType: 115,
+  invalidRegularExpression: 128,
 } as const;
 export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
 

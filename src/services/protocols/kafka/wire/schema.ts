@@ -253,6 +253,22 @@ export function struct<Of extends Table>(table: Of): KafkaField<DecodedStruct<Of
   return new KafkaField(type, { default: defaults });
 }
 
+/** A byte before the fields says whether they are there. The default is null. */
+export function nullableStruct<Of extends Table>(
+  table: Of,
+): KafkaField<DecodedStruct<Of> | null, Encodable<Of> | null> {
+  const fields = struct(table);
+  const type: Type = {
+    ...fields.type,
+    read: (reader, encoding) => (int8.read(reader, encoding) < 0 ? null : fields.read(reader, encoding)),
+    write: (writer, values: Encodable<Of> | null, encoding) => {
+      int8.write(writer, values === null ? -1 : 1, encoding);
+      if (values !== null) fields.write(writer, values, encoding);
+    },
+  };
+  return new KafkaField(type, { nullableFrom: 0, default: null });
+}
+
 type Tagged = readonly { readonly name: string; readonly field: KafkaField; readonly tag: number }[];
 
 /** Unknown tags are skipped. */
@@ -293,6 +309,8 @@ interface ApiHead {
   readonly versions: readonly [number, number];
   /** The first flexible version, which is omitted if none of `versions` is flexible. */
   readonly flexibleFrom?: number;
+  /** The API is advertised from this feature level on, because a client that finds it on one broker expects it on all. */
+  readonly featureLevel?: number;
 }
 
 export interface KafkaApi<Request extends Table = Table, Response extends Table = Table> extends ApiHead {

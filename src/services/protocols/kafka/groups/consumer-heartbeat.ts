@@ -1,0 +1,162 @@
+/** Handles ConsumerGroupHeartbeat, with which a consumer of KIP-848 joins, gets its partitions, and leaves. */
+import { randomUUID } from 'node:crypto';
+import type { RequestContext } from '../../../../server/api/for-protocols.js';
+import { isLogboomError } from '../../../../lib/base/errors.js';
+import type { HeartbeatRefusal, KafkaProfile } from '../../../groups/external-groups.js';
+import { requireCapacity, requireTopicName } from '../../../groups/table/limits.js';
+import { ErrorCode, errorMessageOf, KafkaRefusal } from '../wire/error-codes.js';
+import { handler, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
+import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
+import type { ClassicCoordinator } from './coordinator.js';
+import { classicGroupLimits } from './limits.js';
+import { consumerGroupHeartbeat } from './messages.js';
+import { groupErrorCode } from './refusal.js';
+import { partitionsOf, shardsAmong, topicIdsOf } from './topic-ids.js';
+import { TopicPatterns } from './topic-patterns.js';
+
+type Request = KafkaRequestOf<typeof consumerGroupHeartbeat>;
+type Response = ResponseInit<typeof consumerGroupHeartbeat>;
+
+/** The coordinator's assignment has the properties of Kafka's assignor of this name: it is even and sticky. */
+export const assignorName = 'uniform';
+
+const epochs = { join: 0, leave: -1, leaveForRestart: -2 };
+/** In this protocol the broker sets the timeout. This is Kafka's default. */
+const sessionTimeoutMs = 45_000;
+/** A member learns of a change only from its next heartbeat. */
+const intervalMs = { stable: 2000, reconciling: 500 };
+
+const refusals: Readonly<Record<Exclude<HeartbeatRefusal, 'classic-members'>, readonly [ErrorCode, string]>> = {
+  'unknown-member': [ErrorCode.unknownMemberId, 'the group has no such member; join it again'],
+  'fenced-epoch': [ErrorCode.fencedMemberEpoch, 'the member has lost its partitions; join the group again'],
+  'fenced-instance': [ErrorCode.fencedInstanceId, 'another consumer has taken this group.instance.id'],
+  'unreleased-instance': [
+    ErrorCode.unreleasedInstanceId,
+    `another consumer has this group.instance.id; close it, or wait ${sessionTimeoutMs / 1000} s if it has died`,
+  ],
+  // After this code, clients send all fields again.
+  'profile-missing': [ErrorCode.coordinatorNotAvailable, "the coordinator is new, and needs the member's subscription"],
+  'native-members': [ErrorCode.groupIdNotFound, 'the group has native members; stop them, or use another group'],
+};
+
+export function consumerHeartbeatHandler(parts: KafkaParts, coordinator: ClassicCoordinator): Handler {
+  const patterns = new TopicPatterns(parts);
+  return handler(consumerGroupHeartbeat, async (request, call) => {
+    try {
+      coordinator.requireActive();
+      const context = coordinator.bounded(call.context);
+      return await (request.memberEpoch < epochs.join
+        ? leave(parts, request, context)
+        : renew(parts, patterns, request, { ...call, context }));
+    } catch (error) {
+      return { errorCode: groupErrorCode(parts, error), errorMessage: errorMessageOf(error) };
+    }
+  });
+}
+
+type Call = Pick<KafkaCall, 'clientId' | 'host' | 'software'> & { readonly context: RequestContext };
+
+async function leave({ groups }: KafkaParts, request: Request, context: RequestContext): Promise<Response> {
+  const { groupId, memberId, memberEpoch } = request;
+  if (memberEpoch < epochs.leaveForRestart)
+    throw new KafkaRefusal(ErrorCode.invalidRequest, `no member has the epoch ${memberEpoch}`);
+  await groups.members.leave(groupId, { memberId, instanceId: undefined }, memberEpoch !== epochs.leave, context);
+  return { memberId, memberEpoch };
+}
+
+async function renew(parts: KafkaParts, patterns: TopicPatterns, request: Request, call: Call): Promise<Response> {
+  const { groupId, memberEpoch: epoch, topicPartitions } = request;
+  const { context } = call;
+  const { members } = parts.groups;
+  // In version 0 the broker chooses the id.
+  const memberId = request.memberId || randomUUID();
+  const known = epoch === epochs.join ? undefined : await members.find(groupId, memberId, context);
+  const profile = await profileOf(patterns, request, known?.profile, call);
+  if (profile === undefined && epoch === epochs.join)
+    throw new KafkaRefusal(
+      ErrorCode.invalidRequest,
+      'a joining member must give its subscription and its rebalance timeout',
+    );
+  const held = known?.shards ?? [];
+  const owned =
+    topicPartitions === null ? undefined : shardsAmong(held, topicPartitions, await topicIdsOf(parts, held, context));
+  const instanceId = request.instanceId ?? undefined;
+  const result = await members.heartbeat(
+    groupId,
+    { memberId, instanceId, epoch, sessionTimeoutMs, profile, owned },
+    context,
+  );
+  if (result === 'classic-members')
+    throw needsClassic(
+      call,
+      ErrorCode.groupIdNotFound,
+      'the group has members of the classic protocol; stop all of them first',
+    );
+  if (typeof result === 'string') throw new KafkaRefusal(...refusals[result]);
+  const { shards, isRevoking, isReconciling } = result;
+  // A member gains shards only with a new epoch.
+  const isNews = result.epoch !== epoch || isRevoking || topicPartitions !== null;
+  return {
+    memberId,
+    memberEpoch: result.epoch,
+    heartbeatIntervalMs: isReconciling ? intervalMs.reconciling : intervalMs.stable,
+    assignment: isNews ? { topicPartitions: partitionsOf(shards, await topicIdsOf(parts, shards, context)) } : null,
+  };
+}
+
+/** Applies the request's changes. Returns undefined if there is no previous profile, and the request has no whole one. */
+async function profileOf(
+  patterns: TopicPatterns,
+  request: Request,
+  previous: KafkaProfile | undefined,
+  call: Call,
+): Promise<KafkaProfile | undefined> {
+  const { subscribedTopicNames: names, subscribedTopicRegex: regex, serverAssignor } = request;
+  const timeoutMs = request.rebalanceTimeoutMs < 0 ? previous?.rebalanceTimeoutMs : request.rebalanceTimeoutMs;
+  if (timeoutMs === undefined || (previous ?? names ?? regex) === null) return undefined;
+  requireCapacity('topicsOfGroup', 0, names?.length ?? 0);
+  const topicNames = names?.filter(isTopicName) ?? previous?.topicNames ?? [];
+  const pattern = regex ?? previous?.pattern ?? '';
+  const assignor = serverAssignor ?? previous?.assignor ?? assignorName;
+  requireAssignor(call, assignor, topicNames.length > 1 || pattern !== '');
+  return {
+    clientId: call.clientId.slice(0, classicGroupLimits.nameLength),
+    clientHost: call.host,
+    rebalanceTimeoutMs: Math.min(timeoutMs, classicGroupLimits.rebalanceTimeoutMsMax),
+    assignor,
+    topicNames,
+    pattern,
+    matches: await patterns.matches(
+      pattern,
+      pattern === previous?.pattern ? previous.matches : undefined,
+      call.context,
+    ),
+  };
+}
+
+/** Metadata tells a consumer of a name that no topic can have. The consumer still gets its other topics. */
+function isTopicName(name: string): boolean {
+  try {
+    requireTopicName(name);
+    return true;
+  } catch (error) {
+    if (isLogboomError(error)) return false;
+    throw error;
+  }
+}
+
+/** `range` promises that a member gets the same partitions of each topic, which any assignment of one topic keeps. */
+function requireAssignor(call: Call, assignor: string, hasSeveralTopics: boolean): void {
+  if (assignor === assignorName || (assignor === 'range' && !hasSeveralTopics)) return;
+  const problem = `group.remote.assignor must be ${assignorName}, or range for a single topic`;
+  throw needsClassic(call, ErrorCode.unsupportedAssignor, problem);
+}
+
+/**
+ * franz-go uses the classic protocol if it gets UNSUPPORTED_VERSION, as it did before this request was advertised. Its users
+ * may rename it, so the exact code goes only to the clients that are known to stop at either.
+ */
+function needsClassic({ software }: Call, exactCode: ErrorCode, problem: string): KafkaRefusal {
+  const code = /apache-kafka-java|rdkafka|confluent-kafka/.test(software) ? exactCode : ErrorCode.unsupportedVersion;
+  return new KafkaRefusal(code, `${problem}, or set group.protocol=classic`);
+}
