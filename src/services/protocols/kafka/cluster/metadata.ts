@@ -70,7 +70,9 @@ export function metadataHandlers(parts: KafkaClusterParts): Handler[] {
   return [
     handler(metadata, async ({ topics, allowAutoTopicCreation }, call) => {
       const asksForAll = topics === null || (call.version === 0 && topics.length === 0);
-      const { named, unknown } = await byName(parts, topics ?? [], call.context);
+      // Java's client sends an empty name with an id.
+      const asked = topics?.map(({ name, topicId }) => ({ name: /[^0]/.test(topicId) ? name || null : name, topicId }));
+      const { named, unknown } = await byName(parts, asked ?? [], call.context);
       const found: Found[] = asksForAll
         ? (await listTopics(parts, call.context)).map(foundTopic)
         : await namedTopics(parts, named, allowAutoTopicCreation, call);

@@ -54,14 +54,14 @@ export function consumerHeartbeatHandler(parts: KafkaParts, coordinator: Classic
   });
 }
 
-type Call = Pick<KafkaCall, 'clientId' | 'host' | 'software'> & { readonly context: RequestContext };
+type Call = Pick<KafkaCall, 'clientId' | 'host' | 'software' | 'version'> & { readonly context: RequestContext };
 
 async function leave({ groups }: KafkaParts, request: Request, context: RequestContext): Promise<Response> {
   const { groupId, memberId, memberEpoch } = request;
   if (memberEpoch < epochs.leaveForRestart)
     throw new KafkaRefusal(ErrorCode.invalidRequest, `no member has the epoch ${memberEpoch}`);
   await groups.members.leave(groupId, { memberId, instanceId: undefined }, memberEpoch !== epochs.leave, context);
-  return { memberId, memberEpoch };
+  return { memberEpoch };
 }
 
 async function renew(parts: KafkaParts, patterns: TopicPatterns, request: Request, call: Call): Promise<Response> {
@@ -97,7 +97,8 @@ async function renew(parts: KafkaParts, patterns: TopicPatterns, request: Reques
   // A member gains shards only with a new epoch.
   const isNews = result.epoch !== epoch || isRevoking || topicPartitions !== null;
   return {
-    memberId,
+    // librdkafka reads the id on into the epoch, unless that begins with a zero byte. From version 1 on, clients need no id.
+    memberId: call.version === 0 ? memberId : null,
     memberEpoch: result.epoch,
     heartbeatIntervalMs: isReconciling ? intervalMs.reconciling : intervalMs.stable,
     assignment: isNews ? { topicPartitions: partitionsOf(shards, await topicIdsOf(parts, shards, context)) } : null,

@@ -120,6 +120,16 @@ test('a partition moves only after its owner has given it up, and then the old o
   expect(await committed(client, 'g')).toEqual([['web', moved, 3, '']]);
 });
 
+test('only a member of version 0 is told its id, because librdkafka would misread it', async () => {
+  const { client } = await start(1);
+  const request = { groupId: 'g', rebalanceTimeoutMs: 1000, subscribedTopicNames: ['web'] };
+  expect((await client.call(consumerGroupHeartbeat, request, 0)).memberId).toHaveLength(36);
+  expect(await client.call(consumerGroupHeartbeat, { ...request, memberId: 'a' }, 1)).toMatchObject({
+    errorCode: 0,
+    memberId: null,
+  });
+});
+
 test('a member that keeps a partition beyond its rebalance timeout is fenced', async () => {
   const { a, b } = await start(2);
   await a.join({ rebalanceTimeoutMs: 1 });
@@ -142,6 +152,11 @@ test('a pattern matches whole names, and follows new topics and partitions', asy
   expect(a.assigned).toEqual([
     { topicId: await idOf(client, 'api'), partitions: [0] },
     { topicId: await idOf(client, 'web'), partitions: [0, 1] },
+  ]);
+  const asJavaAsks = a.assigned.map(({ topicId }) => ({ name: '', topicId }));
+  expect((await client.call(metadata, { topics: asJavaAsks })).topics).toMatchObject([
+    { name: 'api' },
+    { name: 'web' },
   ]);
   await a.beat({ subscribedTopicNames: ['cobweb', 'no topic'], subscribedTopicRegex: '' });
   await a.gets(1);
