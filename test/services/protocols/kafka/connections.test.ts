@@ -20,6 +20,7 @@ const tables = {
 } as const;
 const produce = defineApi({ key: 0, name: 'Produce', ...tables });
 const fetch = defineApi({ key: 1, name: 'Fetch', ...tables });
+const ofLevelSix = defineApi({ key: 68, name: 'ConsumerGroupHeartbeat', featureLevel: 6, ...tables });
 
 interface Held {
   readonly id: number;
@@ -32,15 +33,16 @@ interface Held {
 async function start(...flags: string[]) {
   const { configuration } = loadConfiguration({ flags: ['--port=0', ...flags] });
   const [sink, clock, held] = [new TestSink(configuration.ingest), new ManualClock(), [] as Held[]];
-  const cluster = { addresses: { own: '' } };
+  const cluster = { addresses: { own: '' }, featureLevel: 5 };
   const node = {
     configuration,
     sink,
     cluster,
+    featureLevel: () => cluster.featureLevel,
     authenticator: openAuthenticator,
     environment: { clock, metrics: noMetrics },
   };
-  const handlers = [produce, fetch].map((api) =>
+  const handlers = [produce, fetch, ofLevelSix].map((api) =>
     handler(api, (request, call) => {
       if (request.startsNext) call.startNext();
       return new Promise((answer, fail) => held.push({ ...request, call, answer, fail }));
@@ -68,6 +70,15 @@ async function start(...flags: string[]) {
     },
   };
 }
+
+test('a request that released nodes lack is advertised only when the cluster has its feature level', async () => {
+  const { connect, cluster } = await start();
+  const client = await connect();
+  const keys = async (): Promise<number[]> => (await client.call(apiVersions, {})).apiKeys.map(({ apiKey }) => apiKey);
+  expect(await keys()).not.toContain(ofLevelSix.key);
+  cluster.featureLevel = 6;
+  expect(await keys()).toContain(ofLevelSix.key);
+});
 
 test('ApiVersions lists what is served, and answers a newer version in version 0', async () => {
   const client = await (await start()).connect();
