@@ -20,7 +20,7 @@ const tables = {
 } as const;
 const produce = defineApi({ key: 0, name: 'Produce', ...tables });
 const fetch = defineApi({ key: 1, name: 'Fetch', ...tables });
-const ofLevelSix = defineApi({ key: 68, name: 'ConsumerGroupHeartbeat', featureLevel: 6, ...tables });
+const ofLevelSix = defineApi({ key: 69, name: 'ConsumerGroupDescribe', featureLevel: 6, ...tables });
 
 interface Held {
   readonly id: number;
