@@ -21,7 +21,7 @@ test.each<[Partial<ConfigChange>, unknown[]]>([
 });
 
 test('the uid of a topic and its asked shards come last, and need feature level 6', () => {
-  const unset = [...Array<null>(7).fill(null), false, null, null];
+  const unset = [...Array<null>(7).fill(null), false, null, null, null];
   const creation = { type: 'create-stream', config: {}, hasUid: true } as StreamsCommand;
   const update = { type: 'update-shard', askedShards: 4 } as StreamsCommand;
   expect(encodeOptionalConfig(creation, 6)).toEqual([...unset, true]);

@@ -39,7 +39,7 @@ export async function topicIdsOf(
         // A replica that lags must not make a member believe that its topic was deleted.
         return findTopic(parts, name, context, true).catch(() => Promise.reject(error as Error));
       });
-      if (first !== undefined) ids.set(name, topicIdOf(first.name));
+      if (first !== undefined) ids.set(name, topicIdOf(first));
     },
   );
   return ids;

@@ -3,9 +3,11 @@ import { inParallel } from '../../../../lib/async/in-parallel.js';
 import type { Caller } from '../../../../server/auth/authenticator.js';
 import type { StreamPermission } from '../../../../server/auth/permissions.js';
 import { describeCluster, metadata } from '../cluster/messages.js';
-import { describeGroups } from '../groups/messages.js';
+import { consumerGroupDescribe, describeGroups } from '../groups/messages.js';
 import { handler, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
 import type { AnyApi, KafkaRequestOf, ResponseInit } from '../wire/schema.js';
+
+type DescribedGroup = NonNullable<ResponseInit<typeof describeGroups>['groups']>[number];
 
 const operations = {
   read: 1 << 3,
@@ -83,16 +85,18 @@ export function withAuthorizedOperations(parts: KafkaParts, handlers: readonly H
     (request) => request.includeClusterAuthorizedOperations,
     (caller) => ({ clusterAuthorizedOperations: onCluster(caller) }),
   );
-  extend(
-    describeGroups,
-    (request) => request.includeAuthorizedOperations,
-    async (caller, { groups = [] }, call) => ({
-      groups: await inParallel(groups, { width: concurrentGroups, signal: call.context.signal }, async (group) =>
-        group.errorCode
-          ? group
-          : { ...group, authorizedOperations: await onGroup(parts, caller, group.groupId ?? '', call) },
-      ),
-    }),
-  );
+  const ofGroups = async (
+    caller: Caller,
+    { groups = [] }: { readonly groups?: readonly Pick<DescribedGroup, 'errorCode' | 'groupId'>[] | undefined },
+    call: KafkaCall,
+  ): Promise<object> => ({
+    groups: await inParallel(groups, { width: concurrentGroups, signal: call.context.signal }, async (group) =>
+      group.errorCode
+        ? group
+        : { ...group, authorizedOperations: await onGroup(parts, caller, group.groupId ?? '', call) },
+    ),
+  });
+  extend(describeGroups, (request) => request.includeAuthorizedOperations, ofGroups);
+  extend(consumerGroupDescribe, (request) => request.includeAuthorizedOperations, ofGroups);
   return handlers.map((each) => extended.get(each.api) ?? each);
 }
