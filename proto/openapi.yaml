@@ -2193,6 +2193,7 @@ components:
         disk_share:
           type: string
           description: With retention.diskPercent, `applies`, or why the shard is spared. See the message Stream of streams.proto.
+        topic_uid: { type: integer, format: int64, description: Tells a topic from an earlier one of its name. }
     Panel:
       type: object
       description: The message Panel of dashboards.proto, which explains its fields.
