@@ -49,7 +49,7 @@ const commitsAtOnce = 500;
 export function offsetHandlers(parts: KafkaParts, coordinator: ClassicCoordinator): Handler[] {
   return [
     handler(offsetCommit, (request, { context, version }) => {
-      const isClassic = version < memberEpochsFromVersion || coordinator.find(request.groupId) !== undefined;
+      const isClassic = version < memberEpochsFromVersion || isClassicGroup(parts, coordinator, request.groupId);
       return commit(parts, coordinator, { ...request, isClassic }, coordinator.bounded(context));
     }),
     handler(offsetFetch, async (request, { context, version }) => {
@@ -61,6 +61,11 @@ export function offsetHandlers(parts: KafkaParts, coordinator: ClassicCoordinato
       return { groups };
     }),
   ];
+}
+
+/** A classic consumer that joins a group of the consumer protocol is a member for a moment, until it is refused. */
+function isClassicGroup({ groups }: KafkaParts, coordinator: ClassicCoordinator, name: string): boolean {
+  return coordinator.isActive && coordinator.find(name) !== undefined && groups.members.peek(name) === undefined;
 }
 
 const commitCodesOf = ({ isClassic }: CommitRequest): Record<string, ErrorCode> => ({

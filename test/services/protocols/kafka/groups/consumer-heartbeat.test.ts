@@ -216,6 +216,17 @@ test('a group changes its protocol only while it is empty, and keeps its offsets
   expect(await committed(client, 'g')).toEqual([['web', 0, 0, '']]);
 });
 
+test('a classic consumer that tries to join does not make the commits of the members fail', async () => {
+  const { connect, a } = await start(1);
+  await a.join();
+  await a.gets(1);
+  const classic = await connect();
+  const refusals: number[] = [];
+  void classic.call(joinGroup, joinRequest('g'), 3).then(({ errorCode }) => refusals.push(errorCode));
+  while (refusals.length === 0) expect(await a.commit(0, 0)).toBe(ErrorCode.none);
+  expect(refusals).toEqual([ErrorCode.inconsistentGroupProtocol]);
+});
+
 test('range is refused where it would promise the same partitions of several topics', async () => {
   const { a, b } = await start(1);
   expect(await a.join({ serverAssignor: 'range' })).toBe(ErrorCode.none);
