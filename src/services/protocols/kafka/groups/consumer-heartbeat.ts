@@ -115,12 +115,16 @@ async function renew(parts: KafkaParts, patterns: TopicPatterns, request: Reques
   const { shards, isRevoking, isReconciling } = result;
   // A member gains shards only with a new epoch.
   const isNews = result.epoch !== epoch || isRevoking || topicPartitions !== null;
+  const ids = isNews ? await topicIdsOf(parts, shards, context) : undefined;
+  // The coordinator has yet to notice that a topic was deleted. A member that gave it up now would not report that again when it
+  // is revoked. So the news waits, as if its response had been lost.
+  const isEarly = ids !== undefined && shards.some(({ topic }) => !ids.has(topic));
   return {
     // librdkafka reads the id on into the epoch, unless that begins with a zero byte. From version 1 on, clients need no id.
     memberId: call.version === 0 ? memberId : null,
-    memberEpoch: result.epoch,
+    memberEpoch: isEarly ? Math.max(epoch, 1) : result.epoch,
     heartbeatIntervalMs: isReconciling ? intervalMs.reconciling : intervalMs.stable,
-    assignment: isNews ? { topicPartitions: partitionsOf(shards, await topicIdsOf(parts, shards, context)) } : null,
+    assignment: ids === undefined || isEarly ? null : { topicPartitions: partitionsOf(shards, ids) },
   };
 }
 

@@ -1,4 +1,5 @@
 /** The consumer protocol (KIP-848), request by request. Real clients are in third-party/kafka-consumer-protocol. */
+import { isDeepStrictEqual } from 'node:util';
 import { expect, test } from 'vitest';
 import { GroupProtocol } from '../../../../../src/lib/proto/generated/logboom/v1/groups.js';
 import { metadata } from '../../../../../src/services/protocols/kafka/cluster/messages.js';
@@ -161,6 +162,26 @@ test('a pattern matches whole names, and follows new topics and partitions', asy
   await a.beat({ subscribedTopicNames: ['cobweb', 'no topic'], subscribedTopicRegex: '' });
   await a.gets(1);
   expect(a.assigned).toMatchObject([{ topicId: await idOf(client, 'cobweb') }]);
+});
+
+test('a member that reports only changes gets a topic that is deleted and created again', async () => {
+  const { node, client, a } = await start(2);
+  await a.join();
+  await a.gets(2);
+  await node.api.call('DeleteTopic', { name: 'web' }, {});
+  await a.beat({ topicPartitions: a.assigned });
+  let reported: Member['assigned'] | undefined;
+  const follow = async (): Promise<Member['assigned'] | undefined> => {
+    const topicPartitions = isDeepStrictEqual(reported, a.assigned) ? null : a.assigned;
+    reported = a.assigned;
+    expect(await a.beat({ topicPartitions })).toBe(ErrorCode.none);
+    return reported;
+  };
+  await expect.poll(follow).toEqual([]);
+  const { epoch } = a;
+  await node.api.call('CreateTopic', { name: 'web' }, {});
+  await expect.poll(follow).toEqual([{ topicId: await idOf(client, 'web'), partitions: [0] }]);
+  expect([await a.commit(0, 9, epoch), await a.commit(0, 0)]).toEqual([ErrorCode.unknownMemberId, ErrorCode.none]);
 });
 
 test('a static member that restarts gets its partitions back, and nobody else has had them', async () => {
