@@ -101,7 +101,7 @@ export interface KafkaGroup {
 
 /** The consumers whose shards the coordinator assigns (KIP-848). Each method throws NOT_LEADER on any other node. */
 export interface KafkaMembers {
-  /** Permissions are not checked. */
+  /** The caller must be allowed to read the member's topics. */
   find(group: string, memberId: string, context: RequestContext): Promise<KafkaMember | undefined>;
   /** Returns undefined unless the group has such members. Permissions are not checked. */
   peek(group: string): KafkaGroup | undefined;

@@ -33,11 +33,12 @@ export class KafkaMethods {
     this.#featureLevel = featureLevel;
   }
 
-  async find(group: string, id: string, { signal }: CallContext): Promise<KafkaMember | undefined> {
+  async find(group: string, id: string, { caller, signal }: CallContext): Promise<KafkaMember | undefined> {
     const coordinator = this.#coordination.require();
     // A new coordinator learns of the owners with its first read.
     if (coordinator.member(group, id) === undefined) await coordinator.read(signal);
     const member = coordinator.member(group, id);
+    requireToRead(caller, group, member?.topics);
     return member?.kafka && viewOf(member, member.kafka);
   }
 

@@ -297,5 +297,12 @@ test('a pattern gets only the topics that its token may read, and other tokens c
     (await describedGroup(other)).errorCode,
   ];
   expect(codes).toEqual(codes.map(() => ErrorCode.groupAuthorizationFailed));
+  await a.beat({ subscribedTopicNames: ['web'] });
+  for (const topicPartitions of [null, []]) {
+    const asMember = { groupId: 'g', memberId: 'a', memberEpoch: a.epoch, topicPartitions };
+    expect((await other.call(consumerGroupHeartbeat, asMember)).errorMessage, 'it names no topic').toBe(
+      'group "g" also has topics on which the token lacks the read permission',
+    );
+  }
   await a.gets(1);
 });
