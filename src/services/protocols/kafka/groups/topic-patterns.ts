@@ -1,4 +1,5 @@
 /** Finds the topics that match consumers' patterns. Members with the same pattern and token share the work. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import { FormatError } from '../../../../lib/parsers/common/fields.js';
 import { UserRegexp } from '../../../../lib/parsers/pattern.js';
@@ -13,6 +14,8 @@ interface Search {
 
 const refreshMs = 3000;
 const patternLengthMax = 8192;
+/** A large pattern takes milliseconds for each name, and consensus runs on the same thread. */
+const timeSliceMs = 2;
 
 export class TopicPatterns {
   readonly #parts: KafkaParts;
@@ -47,9 +50,7 @@ export class TopicPatterns {
   /** Others may wait for the search, so it outlasts the connection that has started it. */
   #start(key: string, regexp: UserRegexp, context: RequestContext): Search {
     const { environment, stopped } = this.#parts;
-    const result = listTopics(this.#parts, { ...context, signal: stopped }).then((topics) =>
-      topics.map(({ name }) => name).filter((name) => regexp.test(name)),
-    );
+    const result = this.#find(regexp, { ...context, signal: stopped });
     const search: Search = { result };
     this.#searches.set(key, search);
     result.then(
@@ -57,6 +58,21 @@ export class TopicPatterns {
       () => this.#searches.delete(key),
     );
     return search;
+  }
+
+  async #find(regexp: UserRegexp, context: RequestContext): Promise<string[]> {
+    const { clock } = this.#parts.environment;
+    const matches: string[] = [];
+    let sliceEndMs = 0;
+    for (const { name } of await listTopics(this.#parts, context)) {
+      if (clock.monotonicMs() >= sliceEndMs) {
+        await nextTurn();
+        context.signal?.throwIfAborted();
+        sliceEndMs = clock.monotonicMs() + timeSliceMs;
+      }
+      if (regexp.test(name)) matches.push(name);
+    }
+    return matches;
   }
 }
 

@@ -1,6 +1,7 @@
 /** The consumer protocol (KIP-848), request by request. Real clients are in third-party/kafka-consumer-protocol. */
 import { isDeepStrictEqual } from 'node:util';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { UserRegexp } from '../../../../../src/lib/parsers/pattern.js';
 import { GroupProtocol } from '../../../../../src/lib/proto/generated/logboom/v1/groups.js';
 import { metadata } from '../../../../../src/services/protocols/kafka/cluster/messages.js';
 import {
@@ -182,6 +183,21 @@ test('a member that reports only changes gets a topic that is deleted and create
   await node.api.call('CreateTopic', { name: 'web' }, {});
   await expect.poll(follow).toEqual([{ topicId: await idOf(client, 'web'), partitions: [0] }]);
   expect([await a.commit(0, 9, epoch), await a.commit(0, 0)]).toEqual([ErrorCode.unknownMemberId, ErrorCode.none]);
+});
+
+test('other work runs while a slow pattern is matched', async () => {
+  const { node, a } = await start(1);
+  await node.api.call('CreateTopic', { name: 'api' }, {});
+  const events: string[] = [];
+  const slow = vi.spyOn(UserRegexp.prototype, 'test').mockImplementation((name) => {
+    events.push(name);
+    setImmediate(() => events.push('other work'));
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+    return true;
+  });
+  onTestFinished(() => slow.mockRestore());
+  await a.join({ subscribedTopicRegex: '.*' });
+  expect(events.slice(0, 3)).toEqual(['api', 'other work', 'web']);
 });
 
 test('a static member that restarts gets its partitions back, and nobody else has had them', async () => {
