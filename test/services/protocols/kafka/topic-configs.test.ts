@@ -4,6 +4,8 @@ import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { changedSettingsOf } from '../../../../src/services/protocols/kafka/cluster/config-changes.js';
 import { knownConfigs } from '../../../../src/services/protocols/kafka/cluster/known-configs.js';
 import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
+import { incrementalSettingsOf } from '../../../../src/services/protocols/kafka/cluster/mirror-sync.js';
+import type { KafkaClusterParts } from '../../../../src/services/protocols/kafka/cluster/topics.js';
 import { describeGroups } from '../../../../src/services/protocols/kafka/groups/messages.js';
 import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { loadConfiguration } from '../../../../src/node/index.js';
@@ -102,12 +104,18 @@ test("MirrorMaker's sync takes back only what it has set, and a copy without a r
   await node.api.call('CreateTopic', { name: 'table', config: { keepAll: true } }, {});
   const kept = await Promise.all(['mirror', 'month', 'endless', 'table'].map((name) => synced(name)));
   expect(kept).toEqual([hourMs, 720 * hourMs, 0, 'compact']);
-  for (const [overrides, expected] of [
-    [{ 'retention.ms': '5000' }, 5000],
-    [{ 'retention.ms': '-1' }, 0],
-    [{ 'cleanup.policy': 'compact' }, 'compact'],
+  // A config that the source drops never shortens the retention.
+  for (const [overrides, ...expected] of [
+    [{ 'retention.ms': '5000' }, 5000, hourMs],
+    [{ 'retention.ms': String(2 * hourMs) }, 2 * hourMs, 2 * hourMs],
+    [{ 'retention.ms': '-1' }, 0, 0],
+    [{ 'cleanup.policy': 'compact' }, 'compact', 0],
   ] as const)
-    expect([await synced('mirror', overrides), await synced('mirror')]).toEqual([expected, hourMs]);
+    expect([await synced('mirror', overrides), await synced('mirror')]).toEqual(expected);
+
+  // A person's request is no sync, although it deletes a config that is not set.
+  await change(client, 'month', { 'retention.ms': null, 'segment.ms': null });
+  expect(await synced('month')).toBe(0);
 
   const defaults = [...knownConfigs].flatMap(([name, [, value]]) => (value === undefined ? [] : { name, value }));
   const configs = [...defaults, ...listOf({ 'cleanup.policy': 'delete', 'retention.bytes': '-1' })];
@@ -122,6 +130,14 @@ test('below feature level 6, configs act and are not stored', () => {
   const { configuration } = loadConfiguration({ flags: ['--data-dir=unused'] });
   const configs = listOf({ 'retention.ms': '5', 'segment.ms': '1' });
   expect(changedSettingsOf({ configuration, featureLevel: () => 5 }, configs, {})).toEqual({ retentionAgeMs: 5 });
+});
+
+test('below feature level 6, a sync lifts a short retention that the source has dropped', () => {
+  const { configuration } = loadConfiguration({ flags: ['--data-dir=unused'] });
+  const cluster = { settings: { agreed: configuration } };
+  const parts = { configuration, cluster, featureLevel: () => 5 } as unknown as KafkaClusterParts;
+  const deletions = listOf(Object.fromEntries([...knownConfigs.keys()].map((name) => [name, null])));
+  expect(incrementalSettingsOf(parts, deletions, { retentionAgeMs: 1000 }, 'web')).toMatchObject({ retentionAgeMs: 0 });
 });
 
 test('a replica assignment gives the number of partitions', async () => {

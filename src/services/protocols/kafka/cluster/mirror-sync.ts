@@ -1,5 +1,6 @@
 /** MirrorMaker's requests say less than the source has, and it shows nobody the answers. These rules keep a mirror's retention. */
-import { retentionNames, type TopicSettings } from '../../../../lib/base/topic-settings.js';
+import { sixthFeatureLevel } from '../../../../lib/base/feature-level.js';
+import { mapSettings, retentionNames, type TopicSettings } from '../../../../lib/base/topic-settings.js';
 import { defaultRetentionOf } from '../../../../server/api/for-protocols.js';
 import { changedSettingsOf, isDeletion, retentionGroup, tierGroup, type KafkaConfigChange } from './config-changes.js';
 import { configNameOf, storedConfigsOf } from './topic-configs.js';
@@ -10,8 +11,9 @@ const copiedConfigsMin = 15;
 
 /**
  * Returns the change for IncrementalAlterConfigs. Unless it is told to send the source's defaults, MirrorMaker deletes every config
- * that the source topic lacks, every ten minutes. Such a sync shows itself by deleting configs that neither act nor are set. It takes
- * back only what a Kafka client has set, and a topic that loses its retention in this way gets that of a new topic.
+ * that the source topic lacks, every ten minutes. Such a sync shows itself by naming many configs, and deleting some that neither act
+ * nor are set. It takes back only what a Kafka client has set. The source's default is unknown, so a limit that is taken back rises
+ * to that of a new topic, and never falls.
  *
  * @throws KafkaRefusal
  */
@@ -22,22 +24,23 @@ export function incrementalSettingsOf(
   topic: string,
 ): TopicSettings {
   const stored = storedConfigsOf(parts.configuration, present);
-  const deletesUnset = (config: KafkaConfigChange): boolean => isDeletion(config) && !stored.has(config.name);
+  // Below feature level 6, nothing says who has set a limit, and one that the source has dropped must not go on deleting.
+  const unknown = parts.featureLevel() < sixthFeatureLevel ? retentionNames.map(configNameOf) : [];
+  const deletesUnset = (config: KafkaConfigChange): boolean =>
+    isDeletion(config) && !stored.has(config.name) && !unknown.includes(config.name);
   const acts = ({ name }: KafkaConfigChange): boolean => retentionGroup.includes(name) || tierGroup.includes(name);
-  const isSync = configs.some((config) => deletesUnset(config) && !acts(config));
+  const isSync = configs.length >= copiedConfigsMin && configs.some((config) => deletesUnset(config) && !acts(config));
   if (!isSync) return changedSettingsOf(parts, configs, present);
   const meant = configs.filter((config) => !deletesUnset(config));
   const change = changedSettingsOf(parts, meant, present);
-  const after = { ...present, ...change };
-  const hasRetention = (settings: TopicSettings): boolean => {
-    const own = storedConfigsOf(parts.configuration, settings);
-    return settings.keepAll === true || retentionNames.some((name) => settings[name] || own.has(configNameOf(name)));
-  };
-  const setsLimit = meant.some(
-    (config) => !isDeletion(config) && retentionNames.map(configNameOf).includes(config.name),
+  const defaults = defaultRetentionOf(parts.cluster.settings.agreed.newTopics, topic, { ...present, ...change });
+  const takenBack = retentionNames.filter((name) =>
+    meant.some((config) => isDeletion(config) && config.name === configNameOf(name)),
   );
-  if (!hasRetention(present) || hasRetention(after) || setsLimit) return change;
-  return { ...change, ...defaultRetentionOf(parts.cluster.settings.agreed.newTopics, topic, after) };
+  return {
+    ...change,
+    ...mapSettings(takenBack, (name) => (defaults[name] && present[name] ? Math.max(defaults[name], present[name]) : 0)),
+  };
 }
 
 /** MirrorMaker leaves out what the source has from a broker's file, even where it copies the defaults. */
