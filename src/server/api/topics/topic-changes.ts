@@ -161,7 +161,7 @@ export class TopicChanges {
         { facts: { field: 'shards', value: shards, min: shardCount, max: topicShardsMax } },
       );
     }
-    const config = pickSettings(request, topicSettingNames);
+    const config = { ...pickSettings(request, topicSettingNames), kafkaConfigs: kafkaConfigsAfter(first, request) };
     if (first.sharding !== undefined || shards > 1) {
       const askedShards = this.#isAtSixthLevel ? request.shards : undefined;
       return this.#write(first, { plannedShards: Math.max(plannedShards, shards) }, { ...config, askedShards });
@@ -243,6 +243,16 @@ export class TopicChanges {
       sharding: { ...before, ...changes, revision: before.revision + 1 },
     });
   }
+}
+
+/**
+ * A retention that is stored beside keep-all applies when a Kafka client ends that. So when keep-all begins in another way, a stored
+ * retention and policy are forgotten: they may have been overruled long ago.
+ */
+function kafkaConfigsAfter({ config }: StreamView, request: messages.UpdateTopicRequest): string | undefined {
+  if (request.kafkaConfigs !== undefined || !request.keepAll || config.keepAll) return request.kafkaConfigs;
+  const kept = config.kafkaConfigs?.split(' ').filter((pair) => !/^(retention\.|cleanup\.policy=)/.test(pair));
+  return kept?.join(' ');
 }
 
 /** Returns the implied sharding of a stream that stores none. */

@@ -1,6 +1,6 @@
 /** What tools that manage topics as code rely on: configs that read back, assignments, and authorized operations. */
 import { expect, test, vi } from 'vitest';
-import { noLogger } from '../../../../src/lib/base/ports/logger.js';
+import { noLogger, type Logger } from '../../../../src/lib/base/ports/logger.js';
 import { changedSettingsOf } from '../../../../src/services/protocols/kafka/cluster/config-changes.js';
 import { knownConfigs } from '../../../../src/services/protocols/kafka/cluster/known-configs.js';
 import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
@@ -123,6 +123,36 @@ test("MirrorMaker's sync takes back only what it has set, and a copy without a r
   expect(warn).toHaveBeenCalledWith(expect.stringContaining('at the source'), {
     topic: 'copy',
     missing: 'retention.ms',
+  });
+});
+
+test('the end of keep-all is logged, and applies only a retention that a Kafka client has set beside it', async () => {
+  const warn = vi.fn();
+  const logger: Logger = { ...noLogger, warn, child: () => logger };
+  const { node, connect } = await startKafkaNode([], undefined, { logger });
+  const client = await connect();
+  const ageAfter = async (configs: Configs): Promise<number | undefined> => {
+    expect(await change(client, 'web', configs)).toBe(ErrorCode.none);
+    return (await node.api.call('GetTopic', { name: 'web' }, {})).topic?.config?.retentionAgeMs;
+  };
+  const compacted = { 'cleanup.policy': 'compact', 'retention.ms': '5000', 'flush.ms': '1' };
+  await client.call(createTopics, { topics: [{ name: 'web', configs: listOf(compacted) }] });
+  expect(await ageAfter({ 'cleanup.policy': 'delete' })).toBe(5000);
+  const details = expect.objectContaining({ topic: 'web', retentionAgeMs: 5000 }) as unknown;
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('retention now deletes its records'), details);
+
+  await node.api.call('UpdateTopic', { name: 'web', retentionAgeMs: 0, keepAll: true }, {});
+  expect(await ownConfigs(client, 'web')).toEqual({ 'cleanup.policy': 'compact', 'flush.ms': '1' });
+  expect(await ageAfter({ 'cleanup.policy': 'delete' })).toBe(0);
+});
+
+test('a change of one limit does not send the other again, which another client may have raised', () => {
+  const { configuration } = loadConfiguration({ flags: ['--data-dir=unused'] });
+  const present = { retentionAgeMs: 5, kafkaConfigs: 'retention.ms=5' };
+  const parts = { configuration, featureLevel: () => 6 };
+  expect(changedSettingsOf(parts, listOf({ 'retention.bytes': '9' }), present)).toEqual({
+    retentionBytes: 9,
+    kafkaConfigs: 'retention.bytes=9 retention.ms=5',
   });
 });
 

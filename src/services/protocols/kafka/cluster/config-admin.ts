@@ -2,7 +2,7 @@
 import { shortensRetention } from '../../../../lib/base/topic-settings.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler, type Handler, type KafkaCall } from '../wire/handler.js';
-import { allSettingsOf, warnOfIdleConfigs, type KafkaConfigChange } from './config-changes.js';
+import { allSettingsOf, warnOfSurprises, type KafkaConfigChange } from './config-changes.js';
 import { alterConfigs, describeConfigs, incrementalAlterConfigs } from './messages.js';
 import { incrementalSettingsOf } from './mirror-sync.js';
 import { brokerConfigsOf, configsOf } from './topic-configs.js';
@@ -107,7 +107,7 @@ async function alter(
       throw new KafkaRefusal(ErrorCode.policyViolation, `topic ${name} is protected against a shorter retention`);
     if (validateOnly) return {};
     await parts.api.call('UpdateTopic', { name, ...change }, call.context);
-    warnOfIdleConfigs(parts, name, config ?? {}, change);
+    warnOfSurprises(parts, name, config ?? {}, change);
     return {};
   });
   return { responses };

@@ -1,6 +1,6 @@
 /** Translates a change of Kafka's configs into one of a topic's settings, which also store the configs as they were set. */
 import { sixthFeatureLevel } from '../../../../lib/base/feature-level.js';
-import { localLimitNames, mapSettings, retentionNames } from '../../../../lib/base/topic-settings.js';
+import { localLimitNames, mapSettings, pickSettings, retentionNames } from '../../../../lib/base/topic-settings.js';
 import type { TopicSettings } from '../../../../lib/base/topic-settings.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import type { KafkaParts } from '../wire/handler.js';
@@ -62,19 +62,23 @@ export function changedSettingsOf(
     if (value === null) stored.delete(name);
     else stored.set(name, value);
   }
-  // A limit that was stored while it could not act begins to act with the config that allows it.
-  for (const group of [retentionGroup, tierGroup].filter((names) => names.some((name) => named.has(name))))
+  // A limit that was stored while it could not act begins to act with the config that allows it. A retention that acts already is
+  // not sent again, because another client may have raised it meanwhile.
+  const groups = present.keepAll ? [retentionGroup, tierGroup] : [tierGroup];
+  for (const group of groups.filter((names) => names.some((name) => named.has(name))))
     for (const [name, value] of stored) if (group.includes(name)) named.set(name, value);
   const limitsOf = (names: typeof retentionNames | typeof localLimitNames): TopicSettings =>
     Object.fromEntries(
       names.flatMap((name) => (named.has(configNameOf(name)) ? [[name, limitOf(named.get(configNameOf(name)))]] : [])),
     );
   const kafkaConfigs = formatConfigs(stored);
+  // The server forgets the stored retention if keep-all is turned on without the configs.
+  const isStored = featureLevel() >= sixthFeatureLevel && (kafkaConfigs !== '' || present.kafkaConfigs !== undefined);
   return {
     ...limitsOf(retentionNames),
     ...changeForPolicy(named.get(policyName), present),
     ...(hasRepository(configuration) && switched(named.get(switchName), limitsOf(localLimitNames), present)),
-    ...(featureLevel() >= sixthFeatureLevel && kafkaConfigs !== (present.kafkaConfigs ?? '') && { kafkaConfigs }),
+    ...(isStored && { kafkaConfigs }),
   };
 }
 
@@ -112,8 +116,8 @@ function changeForPolicy(value: string | null | undefined, present: TopicSetting
   return present.keepAll ? { keepAll: false } : {};
 }
 
-/** Warns of the new configs that are only stored, although whoever sets them relies on their effect. */
-export function warnOfIdleConfigs(
+/** Warns of new configs that are only stored, although whoever sets them relies on their effect, and of an end of keep-all. */
+export function warnOfSurprises(
   { configuration, environment: { logger } }: Pick<KafkaParts, 'configuration' | 'environment'>,
   topic: string,
   present: TopicSettings,
@@ -122,6 +126,12 @@ export function warnOfIdleConfigs(
   const [before, after] = [parseConfigs(present.kafkaConfigs), parseConfigs(change.kafkaConfigs)];
   const isNew = (name: string, pattern: RegExp): boolean =>
     after.get(name) !== before.get(name) && pattern.test(after.get(name) ?? '');
+  if (present.keepAll && change.keepAll === false) {
+    logger.warn(
+      "a Kafka client has ended a topic's cleanup.policy=compact, so retention now deletes its records; if that was not meant, set the policy again, and see docs/operate/recovery.md#records-were-deleted-by-mistake",
+      { topic, ...pickSettings(change, retentionNames) },
+    );
+  }
   if (isNew('message.timestamp.type', /LogAppendTime/))
     logger.warn("LogAppendTime is only stored: records keep their producers' timestamps", { topic });
   if (!hasRepository(configuration) && tierGroup.some((name) => isNew(name, /^(true|\d+)$/i)))

@@ -7,7 +7,7 @@ import { leavesRetentionOpen, localLimitNames, pickSettings } from '../../../../
 import { defaultRetentionOf, type RequestContext } from '../../../../server/api/for-protocols.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler, type Handler, type KafkaCall } from '../wire/handler.js';
-import { changedSettingsOf, warnOfIdleConfigs } from './config-changes.js';
+import { changedSettingsOf, warnOfSurprises } from './config-changes.js';
 import { createPartitions, createTopics, deleteTopics } from './messages.js';
 import { warnOfIncompleteCopy } from './mirror-sync.js';
 import { configsOf } from './topic-configs.js';
@@ -104,7 +104,7 @@ async function create(
   const isNew = answer?.isNew ?? wasMissing;
   if (!isNew) throw new KafkaRefusal(ErrorCode.topicAlreadyExists, `topic ${name} already exists`);
   if (!validateOnly) {
-    warnOfIdleConfigs(parts, name, {}, config);
+    warnOfSurprises(parts, name, {}, config);
     warnOfIncompleteCopy(parts, name, configs);
   }
   // MirrorMaker leaves out a retention that the source has from its broker, and shows nobody the answer.
