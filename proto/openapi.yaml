@@ -643,7 +643,6 @@ paths:
                 rate_limit: { $ref: '#/components/schemas/RateLimit' }
                 protected: { type: boolean, description: Refuse deletion and shorter retention. }
                 keep_all: { type: boolean, description: Keep every record and refuse a retention. }
-                kafka_configs: { type: string, description: The configs that Kafka clients read back. }
                 if_not_exists:
                   { type: boolean, description: Return an existing topic even if its configuration differs. }
       responses:
@@ -685,7 +684,6 @@ paths:
                 rate_limit: { $ref: '#/components/schemas/RateLimit' }
                 protected: { type: boolean, description: Refuse deletion and shorter retention. }
                 keep_all: { type: boolean, description: Keep every record and refuse a retention. }
-                kafka_configs: { type: string, description: The configs that Kafka clients read back. }
       responses:
         '200': { $ref: '#/components/responses/Topic' }
         '503': { $ref: '#/components/responses/Retry' }

@@ -1,12 +1,12 @@
 // Generates docs/reference/topic-settings.md from the table of a topic's settings.
 import { firstFeatureLevel } from '../src/lib/base/feature-level.js';
-import { protoFieldOf, streamSettingNames, topicSettingNames, topicSettings } from '../src/lib/base/topic-settings.js';
+import { protoFieldOf, publicSettingNames, streamSettingNames, topicSettings } from '../src/lib/base/topic-settings.js';
 import type { TopicSettingName } from '../src/lib/base/topic-settings.js';
 
 const code = (text: string | undefined): string => (text === undefined ? '' : `\`${text}\``);
 
 function table(heads: readonly string[], cellsOf: (name: TopicSettingName) => readonly string[]): string {
-  const rows = [heads, heads.map(() => '---'), ...topicSettingNames.map(cellsOf)];
+  const rows = [heads, heads.map(() => '---'), ...publicSettingNames.map(cellsOf)];
   return rows.map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 

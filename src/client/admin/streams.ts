@@ -8,7 +8,7 @@ import {
   reportedSettings,
   streamSettingNames,
   topicSettings,
-  type TopicSettingName,
+  type PublicSettingName,
 } from '../../lib/base/topic-settings.js';
 import { guardedBounds, type CallOptions, type Connection } from '../routing/connection.js';
 import { ClientError } from '../common/errors.js';
@@ -42,8 +42,6 @@ export interface StreamInfo {
   readonly protected?: boolean;
   /** Whether the topic keeps every record, and takes no retention; `client.topics.update` changes that. */
   readonly keepAll?: boolean;
-  /** The configs that Kafka clients have set on the topic. Only its first shard has them. */
-  readonly kafkaConfigs?: string;
   /** Whether it was deleted, and stays hidden until its recovery is finished. Only a listing shows such a stream. */
   readonly recovering?: boolean | undefined;
   /**
@@ -237,7 +235,7 @@ export function infoOf(stream: Stream | undefined): StreamInfo {
     ...same,
     // Servers that do not seal send neither size.
     ...(remoteBytes > 0 ? { remoteBytes } : { diskBytes: same.diskBytes || same.storedBytes }),
-    ...(reportedSettings(config) satisfies Pick<StreamInfo, TopicSettingName>),
+    ...(reportedSettings(config) satisfies Pick<StreamInfo, PublicSettingName>),
     createdMs: createdUnixMs,
     lastAppendMs: lastAppendUnixMs === 0 ? undefined : lastAppendUnixMs,
     // Servers that know no topics send no count.

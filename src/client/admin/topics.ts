@@ -3,10 +3,10 @@ import {
   leavesRetentionOpen,
   optionalSettingNames,
   pickSettings,
+  publicSettingNames,
   reportedSettings,
-  topicSettingNames,
   topicSettings,
-  type TopicSettingName,
+  type PublicSettingName,
 } from '../../lib/base/topic-settings.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type { CallOptions, Connection, UnaryOptions } from '../routing/connection.js';
@@ -41,8 +41,6 @@ export interface TopicInfo {
   readonly protected?: boolean;
   /** The topic keeps every record, and takes no retention. Kafka clients see `cleanup.policy=compact`. */
   readonly keepAll?: boolean;
-  /** The configs that Kafka clients have set, as `name=value` with spaces between. They change no other setting. */
-  readonly kafkaConfigs?: string;
   /** Whether the topic's deletion has begun; `delete` finishes it. Only `list` shows such a topic. */
   readonly deleting: boolean;
   /** The shards, in order of their index. A shard can be missing only in the result of `list`. */
@@ -67,8 +65,6 @@ export interface UpdateTopicOptions extends CallOptions, LocalLimits {
   readonly protected?: boolean | undefined;
   /** See TopicInfo. It needs feature level 5, and a retention of 0. */
   readonly keepAll?: boolean | undefined;
-  /** See TopicInfo. They need feature level 6, and an empty text removes them. */
-  readonly kafkaConfigs?: string | undefined;
 }
 
 /**
@@ -90,7 +86,7 @@ export class Topics {
 
   async create(name: string, options: CreateTopicOptions = {}): Promise<TopicInfo & { readonly created: boolean }> {
     const { shards, ifNotExists = false } = options;
-    const config = pickSettings(options, topicSettingNames);
+    const config = pickSettings(options, publicSettingNames);
     const value = { name, shards, config, ifNotExists, defaultRetention: leavesRetentionOpen(config) };
     const response = await this.#unary(methods.CreateTopic, value, {
       ...bounds(options),
@@ -141,7 +137,7 @@ export class Topics {
   }
 
   async update(name: string, options: UpdateTopicOptions): Promise<TopicInfo> {
-    const value = { name, shards: options.shards, ...pickSettings(options, topicSettingNames) };
+    const value = { name, shards: options.shards, ...pickSettings(options, publicSettingNames) };
     const call = { ...bounds(options), stream: name, idempotent: true };
     const info = topicInfoOf((await this.#unary(methods.UpdateTopic, value, call)).topic);
     requireStored(info, options);
@@ -183,7 +179,7 @@ export class Topics {
 /** A node of release 0.2.0 ignores the fields that it does not know. */
 function requireStored(info: TopicInfo, asked: UpdateTopicOptions): void {
   requireLocalLimitsStored(info, asked);
-  const missing = optionalSettingNames.find((name) => asked[name] && info[name] === undefined);
+  const missing = optionalSettingNames.find((name) => name !== 'kafkaConfigs' && asked[name] && info[name] === undefined);
   if (missing === undefined) return;
   const { noun, level } = topicSettings[missing].feature;
   throw new LogboomError(
@@ -195,6 +191,6 @@ function requireStored(info: TopicInfo, asked: UpdateTopicOptions): void {
 function topicInfoOf(topic: Topic | undefined): TopicInfo {
   if (!topic) throw new ClientError('PROTOCOL', 'an answer without the topic');
   const { name, shardCount, config, deleting, shards } = topic;
-  const settings: Pick<TopicInfo, TopicSettingName> = reportedSettings(config);
+  const settings: Pick<TopicInfo, PublicSettingName> = reportedSettings(config);
   return { name, shardCount, ...settings, deleting, shards: shards.map(infoOf) };
 }

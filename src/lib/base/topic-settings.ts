@@ -175,13 +175,12 @@ export const topicSettings = {
   },
   kafkaConfigs: {
     kind: 'text',
-    description:
-      'The [configs that Kafka clients have set](../send/kafka.md#topic-configs), as `name=value` with spaces between. They are stored to be read back, and change no other setting.',
+    description: 'The configs that Kafka clients have set, which are stored to be read back.',
     feature: features.kafkaConfigs,
     isOptional: true,
     isForStreams: false,
-    flag: '--kafka-configs <text>',
-    flagHelp: 'what Kafka clients read back, as name=value with spaces between; it is only stored; none removes it',
+    flag: '',
+    flagHelp: '',
     kafkaConfig: undefined,
     operatorKey: undefined,
   },
@@ -206,10 +205,15 @@ export type TopicSettings<Names extends TopicSettingName = TopicSettingName> = {
 type OptionalName = TopicSettingsWith<{ isOptional: true }>;
 
 type ReportedSettings = { readonly [Name in Exclude<TopicSettingName, OptionalName>]: TopicSettingValue<Name> } & {
-  readonly [Name in OptionalName]?: TopicSettingValue<Name>;
+  readonly [Name in OptionalName & PublicSettingName]?: TopicSettingValue<Name>;
 };
 
 export const topicSettingNames = Object.keys(topicSettings) as readonly TopicSettingName[];
+
+export type PublicSettingName = Exclude<TopicSettingName, 'kafkaConfigs'>;
+
+/** Kafka's configs are stored and passed on like a setting, but only the Kafka listener offers them to users. */
+export const publicSettingNames: readonly PublicSettingName[] = topicSettingNames.filter((name) => name !== 'kafkaConfigs');
 
 export const unsetValueOf = (name: TopicSettingName): TopicSettingValue<TopicSettingName> =>
   unsetValues[topicSettings[name].kind];
@@ -286,9 +290,9 @@ export function withoutUnset<Values extends TopicSettings>(values: Values): Part
   return Object.fromEntries(Object.entries(values).filter(([, value]) => Boolean(value))) as Partial<Values>;
 }
 
-/** Returns the settings as responses have them: an optional setting is present only if it is set, and the others always are. */
+/** Returns the public settings as responses have them: an optional setting is present only if it is set, and the others always are. */
 export function reportedSettings(values: TopicSettings = {}): ReportedSettings {
-  const names = topicSettingNames.filter((name) => !topicSettings[name].isOptional || values[name]);
+  const names = publicSettingNames.filter((name) => !topicSettings[name].isOptional || values[name]);
   return mapSettings(names, (name) => values[name] ?? unsetValueOf(name)) as ReportedSettings;
 }
 

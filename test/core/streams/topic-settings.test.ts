@@ -10,6 +10,7 @@ import { firstFeatureLevel } from '../../../src/lib/base/feature-level.js';
 import {
   mapSettings,
   protoFieldOf,
+  publicSettingNames,
   topicSettingNames,
   topicSettings,
   unsetValueOf,
@@ -71,7 +72,7 @@ function keysBeside(file: string, marker: string): string[][] {
 }
 
 test('the OpenAPI document has every setting in the bodies that create, update and describe a topic', () => {
-  const all: unknown = expect.arrayContaining(topicSettingNames.map(protoFieldOf));
+  const all: unknown = expect.arrayContaining(publicSettingNames.map(protoFieldOf));
   expect(keysBeside('proto/openapi.yaml', 'index_disabled')).toEqual([all, all, all]);
 });
 

@@ -6,9 +6,9 @@ import {
   localLimitNames,
   lowersLimit,
   mapSettings,
+  publicSettingNames,
   retentionNames,
   shortensRetention,
-  topicSettingNames,
   type TopicSettings,
 } from '../../../lib/base/topic-settings.js';
 import { formatDurationMs } from '../../../lib/base/units.js';
@@ -79,7 +79,7 @@ const isProtectedFrom = (before: Info, settings: TopicSettings): boolean =>
   before.protected === true && shortensRetention(before, settings);
 
 const breaksKeepAll = (before: Info, settings: TopicSettings): boolean =>
-  contradictsKeepAll(mapSettings(topicSettingNames, (name) => settings[name] ?? before[name]));
+  contradictsKeepAll(mapSettings(publicSettingNames, (name) => settings[name] ?? before[name]));
 
 const tierNotes = (before: Info, settings: TopicSettings): string[] =>
   changesLocalLimits(settings) ? changeNotes(before, shardsOf(before), settings) : [];

@@ -2,8 +2,8 @@
 import { Option, type Command } from 'commander';
 import { isTiered, mapSettings, topicSettings } from '../../../lib/base/topic-settings.js';
 import type {
+  PublicSettingName,
   TopicSettingKind,
-  TopicSettingName,
   TopicSettings,
   TopicSettingValue,
 } from '../../../lib/base/topic-settings.js';
@@ -29,7 +29,7 @@ const sizeText = (bytes: number | undefined, suffix: string): string =>
   bytes ? formatBytes(bytes) + suffix : 'no limit';
 const emptyIfNone = (text: string): string => (text === 'none' ? '' : text);
 
-const presentations: { readonly [Name in TopicSettingName]: Presentation<TopicSettingValue<Name>> } = {
+const presentations: { readonly [Name in PublicSettingName]: Presentation<TopicSettingValue<Name>> } = {
   retentionAgeMs: {
     rows: (info) => {
       const unlimited = keepsForEver(info) ? 'for ever' : 'no limit';
@@ -76,12 +76,10 @@ const presentations: { readonly [Name in TopicSettingName]: Presentation<TopicSe
     fromText: (state) => state === 'on',
     rows: ({ keepAll }) => (keepAll ? [['keep all', 'on; Kafka clients see "compact", but nothing is freed']] : []),
   },
-  // Some of them may be outdated by the other settings, so only the JSON output has them.
-  kafkaConfigs: { fromText: emptyIfNone, rows: () => [] },
 };
 
 /** All settings, in the order in which the command line shows them. */
-export const shownSettingNames = Object.keys(presentations) as readonly TopicSettingName[];
+export const shownSettingNames = Object.keys(presentations) as readonly PublicSettingName[];
 
 const numberParsers: Record<TopicSettingKind, ((text: string) => number) | undefined> = {
   duration: durationArgument,
@@ -91,7 +89,7 @@ const numberParsers: Record<TopicSettingKind, ((text: string) => number) | undef
   text: undefined,
 };
 
-export function settingOption(name: TopicSettingName, help: string = topicSettings[name].flagHelp): Option {
+export function settingOption(name: PublicSettingName, help: string = topicSettings[name].flagHelp): Option {
   const { flag, kind } = topicSettings[name];
   const { choices } = presentations[name];
   const parser = numberParsers[kind];
@@ -101,7 +99,7 @@ export function settingOption(name: TopicSettingName, help: string = topicSettin
 }
 
 /** Adds the flags of the settings, except those that the command has already placed earlier in its help. */
-export function withSettingFlags(command: Command, names: readonly TopicSettingName[]): Command {
+export function withSettingFlags(command: Command, names: readonly PublicSettingName[]): Command {
   for (const name of names)
     if (!command.options.some(({ flags }) => flags === topicSettings[name].flag))
       command.addOption(settingOption(name));
@@ -109,7 +107,7 @@ export function withSettingFlags(command: Command, names: readonly TopicSettingN
 }
 
 /** Reads the settings from a command's parsed options. A setting whose flag was not given is undefined. */
-export function settingsFromFlags(options: object, names: readonly TopicSettingName[]): TopicSettings {
+export function settingsFromFlags(options: object, names: readonly PublicSettingName[]): TopicSettings {
   const parsed = options as Readonly<Record<string, string | number | undefined>>;
   return mapSettings(names, (name) => {
     const value = parsed[settingOption(name).attributeName()];
@@ -118,10 +116,10 @@ export function settingsFromFlags(options: object, names: readonly TopicSettingN
   });
 }
 
-export const settingRows = (info: StreamInfo | TopicInfo, names: readonly TopicSettingName[], sizeSuffix = ''): Row[] =>
+export const settingRows = (info: StreamInfo | TopicInfo, names: readonly PublicSettingName[], sizeSuffix = ''): Row[] =>
   names.flatMap((name) => presentations[name].rows(info, sizeSuffix));
 
-export const settingFlagOf = (name: TopicSettingName): string => `--${settingOption(name).name()}`;
+export const settingFlagOf = (name: PublicSettingName): string => `--${settingOption(name).name()}`;
 
 export const nothingToChange = (flags: readonly string[]): UsageError =>
   new UsageError(`nothing to change: give ${flags.slice(0, -1).join(', ')} or ${flags.at(-1)}`);

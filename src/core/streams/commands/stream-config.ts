@@ -3,6 +3,7 @@ import { fourthFeatureLevel, requireFeatureLevel, sixthFeatureLevel } from '../.
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import {
   mapSettings,
+  publicSettingNames,
   requireSettingLevel,
   topicSettingNames,
   withoutUnset,
@@ -24,7 +25,7 @@ export function changedConfig(config: StreamConfig, change: ConfigChange): Strea
  * program that repeats the creation of a topic does not name them.
  */
 export function isSameConfig(left: StreamConfig, right: StreamConfig): boolean {
-  const names = [...topicSettingNames.filter((name) => name !== 'kafkaConfigs'), 'rateShares'] as const;
+  const names = [...publicSettingNames, 'rateShares'] as const;
   return names.every((name) => (left[name] || undefined) === (right[name] || undefined));
 }
 

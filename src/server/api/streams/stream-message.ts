@@ -11,7 +11,7 @@ export type TierSizes = Pick<Sealing, 'bytesOf'>;
 export function configMessage(
   config: TopicSettings<keyof messages.StreamConfig>,
 ): Pick<messages.StreamConfig, TopicSettingName> {
-  return reportedSettings(config);
+  return { ...reportedSettings(config), ...(config.kafkaConfigs && { kafkaConfigs: config.kafkaConfigs }) };
 }
 
 /** Returns undefined unless the whole stream has come back. */

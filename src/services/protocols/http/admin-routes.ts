@@ -4,7 +4,7 @@ import {
   leavesRetentionOpen,
   mapSettings,
   protoFieldOf,
-  topicSettingNames,
+  publicSettingNames,
   topicSettings,
   type TopicSettingName,
   type TopicSettings,
@@ -25,7 +25,7 @@ const schemaOfKind = { duration: unsigned, size: unsigned, rate: unsigned, boole
 const topicChange = z.strictObject({
   shards: z.int().min(1).max(uint32Max).optional(),
   ...Object.fromEntries(
-    topicSettingNames.map((name) => [protoFieldOf(name), schemaOfKind[topicSettings[name].kind].optional()]),
+    publicSettingNames.map((name) => [protoFieldOf(name), schemaOfKind[topicSettings[name].kind].optional()]),
   ),
 });
 const newTopic = topicChange.extend({ name: z.string(), if_not_exists: z.boolean().optional() });
@@ -77,5 +77,5 @@ export function adminRoutes(api: Api): HttpRoute[] {
 }
 
 function configOf(body: Readonly<Record<string, TopicSettings[TopicSettingName]>>): TopicSettings {
-  return mapSettings(topicSettingNames, (name) => body[protoFieldOf(name)]);
+  return mapSettings(publicSettingNames, (name) => body[protoFieldOf(name)]);
 }

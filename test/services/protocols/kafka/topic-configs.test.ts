@@ -9,6 +9,7 @@ import type { KafkaClusterParts } from '../../../../src/services/protocols/kafka
 import { describeGroups } from '../../../../src/services/protocols/kafka/groups/messages.js';
 import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { loadConfiguration } from '../../../../src/node/index.js';
+import { runHere } from '../../../cli/command-runner.js';
 import { commit } from './groups/support.js';
 import type { KafkaClient } from './support/kafka-client.js';
 import { startKafkaNode, startSecuredKafkaNode } from './support/kafka-node.js';
@@ -56,6 +57,9 @@ test('configs read back as they were set, until a setting is changed in another 
   const { node, connect } = await startKafkaNode([], first.directory);
   const client = await connect();
   expect(await ownConfigs(client, 'web')).toMatchObject(wanted);
+  const shown = await runHere(['topic', 'describe', 'web', '-o', 'json'], { env: { LOGBOOM_ADDRESS: node.addresses.grpc } });
+  expect(shown.text).toContain('86400000');
+  expect(shown.text).not.toContain('zstd');
   const repeated = { name: 'web', shards: 2, config: { retentionAgeMs: 86_400_000 } };
   expect(await node.api.call('CreateTopic', repeated, {})).toMatchObject({ created: false });
 
