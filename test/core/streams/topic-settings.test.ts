@@ -7,7 +7,9 @@ import { changedConfig, isSameConfig } from '../../../src/core/streams/commands/
 import { decodeStreamValue, encodeStreamValue } from '../../../src/core/streams/format/index-values.js';
 import type { StreamsCommand } from '../../../src/core/streams/index.js';
 import { firstFeatureLevel } from '../../../src/lib/base/feature-level.js';
+import { asSeq } from '../../../src/lib/base/ids.js';
 import {
+  kafkaConfigsBytesMax,
   mapSettings,
   protoFieldOf,
   publicSettingNames,
@@ -59,6 +61,40 @@ describe.each(topicSettingNames)('%s', (name) => {
     for (const each of [value, { ...value, recovery: { belowSeq: 3, beganMs: 2, manifest: 'm' } }])
       expect(decodeStreamValue(encodeStreamValue(each))).toStrictEqual(each);
   });
+});
+
+test('all settings are stored together, with and without each of the fields that follow them', () => {
+  const all = mapSettings(topicSettingNames, (name) => samples[topicSettings[name].kind]);
+  const sharding = { topicId: 7, revision: 2, shardCount: 0, plannedShards: 4, isDeleting: false };
+  const positions = { firstSeq: 1, nextSeq: 2, bytesBefore: 3, bytesThrough: 4, lastAppendMs: 5, producerCount: 6 };
+  const subsetsOf = (fields: object): object[] =>
+    Object.entries(fields).reduce<object[]>(
+      (subsets, [name, value]: [string, unknown]) => subsets.flatMap((each) => [each, { ...each, [name]: value }]),
+      [{}],
+    );
+  for (const later of subsetsOf({ protected: true, keepAll: true, kafkaConfigs: 'x'.repeat(kafkaConfigsBytesMax) })) {
+    const change = { ...all, rateShares: 3, protected: undefined, keepAll: undefined, kafkaConfigs: undefined, ...later };
+    const config = changedConfig(unset, change);
+    const creation = { name: 'web', epoch: 7, config, fencingToken: 'f', ifNotExists: true, streamsMax: 9 };
+    const commands = [
+      ...subsetsOf({ isAutomatic: true, hasUid: true }).flatMap((marks): StreamsCommand[] => [
+        { type: 'create-stream', ...creation, ...marks },
+        { type: 'create-shard', ...creation, sharding, ...marks },
+      ]),
+      ...subsetsOf({ askedShards: 4 }).map(
+        (asked): StreamsCommand => ({ type: 'update-shard', streamId: 1, expectedRevision: 1, sharding, ...change, ...asked }),
+      ),
+    ];
+    for (const command of commands)
+      expect(decodeCommand(encodeCommand(command, { timeMs: 1, featureLevel: 6 })).command).toEqual(command);
+    const recovery = { belowSeq: 3, beganMs: 2, manifest: 'm' };
+    const flags = { isAutomatic: true, isClosed: true, isKeyed: true };
+    for (const fields of subsetsOf({ sharding, recovery, topicUid: 2 ** 53 - 1, askedShards: 256, ...flags })) {
+      const forks = [{ epoch: 6, seq: asSeq(1) }];
+      const value = { name: 'web', epoch: 7, createdMs: 8, config, fencingToken: 'f', forks, ...positions, ...fields };
+      expect(decodeStreamValue(encodeStreamValue(value))).toStrictEqual(value);
+    }
+  }
 });
 
 /** Returns the keys of every map in a YAML file that has the key `marker`. */
