@@ -179,7 +179,9 @@ export class Topics {
 /** A node of release 0.2.0 ignores the fields that it does not know. */
 function requireStored(info: TopicInfo, asked: UpdateTopicOptions): void {
   requireLocalLimitsStored(info, asked);
-  const missing = optionalSettingNames.find((name) => name !== 'kafkaConfigs' && asked[name] && info[name] === undefined);
+  const missing = optionalSettingNames.find(
+    (name) => name !== 'kafkaConfigs' && asked[name] && info[name] === undefined,
+  );
   if (missing === undefined) return;
   const { noun, level } = topicSettings[missing].feature;
   throw new LogboomError(

@@ -213,7 +213,9 @@ export const topicSettingNames = Object.keys(topicSettings) as readonly TopicSet
 export type PublicSettingName = Exclude<TopicSettingName, 'kafkaConfigs'>;
 
 /** Kafka's configs are stored and passed on like a setting, but only the Kafka listener offers them to users. */
-export const publicSettingNames: readonly PublicSettingName[] = topicSettingNames.filter((name) => name !== 'kafkaConfigs');
+export const publicSettingNames: readonly PublicSettingName[] = topicSettingNames.filter(
+  (name) => name !== 'kafkaConfigs',
+);
 
 export const unsetValueOf = (name: TopicSettingName): TopicSettingValue<TopicSettingName> =>
   unsetValues[topicSettings[name].kind];

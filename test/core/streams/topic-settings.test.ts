@@ -73,7 +73,14 @@ test('all settings are stored together, with and without each of the fields that
       [{}],
     );
   for (const later of subsetsOf({ protected: true, keepAll: true, kafkaConfigs: 'x'.repeat(kafkaConfigsBytesMax) })) {
-    const change = { ...all, rateShares: 3, protected: undefined, keepAll: undefined, kafkaConfigs: undefined, ...later };
+    const change = {
+      ...all,
+      rateShares: 3,
+      protected: undefined,
+      keepAll: undefined,
+      kafkaConfigs: undefined,
+      ...later,
+    };
     const config = changedConfig(unset, change);
     const creation = { name: 'web', epoch: 7, config, fencingToken: 'f', ifNotExists: true, streamsMax: 9 };
     const commands = [
@@ -81,9 +88,14 @@ test('all settings are stored together, with and without each of the fields that
         { type: 'create-stream', ...creation, ...marks },
         { type: 'create-shard', ...creation, sharding, ...marks },
       ]),
-      ...subsetsOf({ askedShards: 4 }).map(
-        (asked): StreamsCommand => ({ type: 'update-shard', streamId: 1, expectedRevision: 1, sharding, ...change, ...asked }),
-      ),
+      ...subsetsOf({ askedShards: 4 }).map((asked): StreamsCommand => ({
+        type: 'update-shard',
+        streamId: 1,
+        expectedRevision: 1,
+        sharding,
+        ...change,
+        ...asked,
+      })),
     ];
     for (const command of commands)
       expect(decodeCommand(encodeCommand(command, { timeMs: 1, featureLevel: 6 })).command).toEqual(command);

@@ -116,8 +116,11 @@ export function settingsFromFlags(options: object, names: readonly PublicSetting
   });
 }
 
-export const settingRows = (info: StreamInfo | TopicInfo, names: readonly PublicSettingName[], sizeSuffix = ''): Row[] =>
-  names.flatMap((name) => presentations[name].rows(info, sizeSuffix));
+export const settingRows = (
+  info: StreamInfo | TopicInfo,
+  names: readonly PublicSettingName[],
+  sizeSuffix = '',
+): Row[] => names.flatMap((name) => presentations[name].rows(info, sizeSuffix));
 
 export const settingFlagOf = (name: PublicSettingName): string => `--${settingOption(name).name()}`;
 

@@ -57,7 +57,9 @@ test('configs read back as they were set, until a setting is changed in another 
   const { node, connect } = await startKafkaNode([], first.directory);
   const client = await connect();
   expect(await ownConfigs(client, 'web')).toMatchObject(wanted);
-  const shown = await runHere(['topic', 'describe', 'web', '-o', 'json'], { env: { LOGBOOM_ADDRESS: node.addresses.grpc } });
+  const shown = await runHere(['topic', 'describe', 'web', '-o', 'json'], {
+    env: { LOGBOOM_ADDRESS: node.addresses.grpc },
+  });
   expect(shown.text).toContain('86400000');
   expect(shown.text).not.toContain('zstd');
   const repeated = { name: 'web', shards: 2, config: { retentionAgeMs: 86_400_000 } };

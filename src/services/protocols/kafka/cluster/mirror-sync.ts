@@ -39,7 +39,9 @@ export function incrementalSettingsOf(
   );
   return {
     ...change,
-    ...mapSettings(takenBack, (name) => (defaults[name] && present[name] ? Math.max(defaults[name], present[name]) : 0)),
+    ...mapSettings(takenBack, (name) =>
+      defaults[name] && present[name] ? Math.max(defaults[name], present[name]) : 0,
+    ),
   };
 }
 
