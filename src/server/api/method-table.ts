@@ -75,7 +75,7 @@ async function pointingToExports<Answer>(
 export const methodTable: MethodTable = {
   CreateStream: {
     requires: onStream('admin'),
-    route: routes.checkingConfig(routes.streamLeader({ isIdempotent: false })),
+    route: routes.checkingName(routes.checkingConfig(routes.streamLeader({ isIdempotent: false }))),
     handle: async ({ newTopics, streams }, request) =>
       streams.createStream(await newTopics.withDefaultRetention(request)),
   },
@@ -154,16 +154,20 @@ export const methodTable: MethodTable = {
 
   CreateTopic: {
     requires: onStream('admin'),
-    route: routes.checkingConfig(
-      routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.create(...call)),
+    route: routes.checkingName(
+      routes.checkingConfig(
+        routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.create(...call)),
+      ),
     ),
     handle: async ({ newTopics, topicChanges }, request, context) =>
       topicChanges.create(await newTopics.withDefaultRetention(request), context),
   },
   EnsureTopic: {
     requires: onStream('append', 'admin'),
-    route: routes.topicLeader({ isIdempotent: true }, ({ releasedLeader, newTopics }, ...call) =>
-      newTopics.ensure(...call, releasedLeader),
+    route: routes.checkingName(
+      routes.topicLeader<MethodInput<'EnsureTopic'>>({ isIdempotent: true }, ({ releasedLeader, newTopics }, ...call) =>
+        newTopics.ensure(...call, releasedLeader),
+      ),
     ),
     handle: ({ newTopics }, request, context) => newTopics.ensure(request, context),
   },

@@ -9,6 +9,7 @@ import {
 } from '../../lib/base/feature-level.js';
 import { asPartitionId } from '../../lib/base/ids.js';
 import { systemStreams, type SystemStream } from '../../lib/base/shards.js';
+import { requireNameLevel } from '../../lib/base/stream-name.js';
 import {
   kafkaConfigsBytesMax,
   optionalSettingNames,
@@ -85,6 +86,15 @@ export const checkingConfig =
     requireKafkaConfigs(change?.kafkaConfigs ?? '');
     services.localLimits.require(change);
     requireSettingLevels(change, optionalSettingNames, services.featureLevel());
+    return route(services, name, local, request)(bytes, context);
+  };
+
+/** Checks the feature level of a new name, which a leader of an earlier release would call invalid. */
+export const checkingName =
+  <Request>(route: Route<Request>): Route<Request & { readonly name: string }> =>
+  (services, name, local, request) =>
+  async (bytes, context) => {
+    requireNameLevel(request.name, services.featureLevel());
     return route(services, name, local, request)(bytes, context);
   };
 

@@ -1,6 +1,8 @@
 /** Stock tools begin the names of their topics with `_`, and every other way to a topic must take such a name. */
 import path from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { methodTable } from '../../../../src/server/api/method-table.js';
+import type { Route } from '../../../../src/server/api/routes.js';
 import { createTopics, metadata } from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { runHere } from '../../../cli/command-runner.js';
@@ -55,3 +57,23 @@ test('such a topic is read, searched, queried and exported, by the tokens that m
   expect(await run('sql', 'SELECT line FROM _schemas', '-o', 'csv')).toContain('record 0');
   expect(await run('topic', 'ls')).toMatch(/^__proto__ +2 +1 /m);
 });
+
+test.each(['CreateStream', 'CreateTopic', 'EnsureTopic'] as const)(
+  '%s below feature level 6 names the level, and does not ask a leader that may call the name invalid',
+  async (method) => {
+    const forward = vi.fn(() => Promise.resolve(Buffer.alloc(0)));
+    const route = methodTable[method].route as Route<{ name: string }>;
+    const sendAt = (level: number): Promise<Buffer> => {
+      const services = {
+        featureLevel: () => level,
+        localLimits: { require: () => {} },
+        forwarding: { bytes: () => forward },
+      };
+      return route(services as never, method, forward, { name: '_schemas' })(Buffer.alloc(0), {} as never);
+    };
+    await expect(sendAt(5)).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
+    expect(forward).not.toHaveBeenCalled();
+    await sendAt(6);
+    expect(forward).toHaveBeenCalledOnce();
+  },
+);
