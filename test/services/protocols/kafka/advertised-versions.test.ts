@@ -1,5 +1,9 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { noLogger } from '../../../../src/lib/base/ports/logger.js';
+import { ClusterView } from '../../../../src/server/cluster/common/cluster-view.js';
+import { consumerGroupHeartbeat } from '../../../../src/services/protocols/kafka/groups/messages.js';
 import { apiVersions } from '../../../../src/services/protocols/kafka/server/messages.js';
+import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { startKafkaNode } from './support/kafka-node.js';
 
 test('the versions that librdkafka depends on are advertised, and transactions are not', async () => {
@@ -18,4 +22,35 @@ test('a client that is pinned to Kafka 3.9 finds the newest version of each requ
   const newest = Object.fromEntries(apiKeys.map(({ apiKey, maxVersion }) => [apiKey, maxVersion]));
   expect(newest).toMatchObject({ 0: 11, 2: 9, 3: 12, 8: 9, 9: 9, 10: 6, 11: 9, 12: 4, 13: 5, 14: 5, 15: 5, 16: 5 });
   expect(newest).toMatchObject({ 19: 7, 20: 6, 22: 5, 23: 4, 32: 4, 36: 2, 37: 3, 42: 2 });
+});
+
+test('below feature level 6 only librdkafka finds the consumer protocol, is told to try again, and is logged once', async () => {
+  const level = vi.spyOn(ClusterView.prototype, 'featureLevel', 'get').mockReturnValue(5);
+  onTestFinished(() => level.mockRestore());
+  const warn = vi.fn();
+  const { connect } = await startKafkaNode([], undefined, {
+    logger: { ...noLogger, warn, child: () => ({ ...noLogger, warn }) },
+  });
+  const finds = async (clientSoftwareName: string): Promise<boolean> => {
+    const { apiKeys } = await (await connect()).call(apiVersions, { clientSoftwareName });
+    return apiKeys.some(({ apiKey }) => apiKey === consumerGroupHeartbeat.key);
+  };
+  const programs = ['librdkafka', 'confluent-kafka-python', 'kgo', 'apache-kafka-java'];
+  expect(await Promise.all(programs.map(finds))).toEqual([true, true, false, false]);
+
+  const client = await connect();
+  const request = {
+    groupId: 'g',
+    memberId: 'a',
+    memberEpoch: 0,
+    rebalanceTimeoutMs: 1000,
+    subscribedTopicNames: ['web'],
+    topicPartitions: [],
+  };
+  const join = async (): Promise<number> => (await client.call(consumerGroupHeartbeat, request)).errorCode;
+  await expect.poll(join).toBe(ErrorCode.coordinatorNotAvailable);
+  await join();
+  expect(warn.mock.calls.filter(([message]) => String(message).includes('needs feature level 6'))).toHaveLength(1);
+  level.mockRestore();
+  await expect.poll(join).toBe(ErrorCode.none);
 });

@@ -6,6 +6,7 @@ import { setMaxListeners } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import { digestOf, probeName } from '../cluster/address-probe.js';
+import { consumerGroupHeartbeat } from '../groups/messages.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import { readRequestFrame, responseFrame, sized, type RequestFrame } from '../wire/frames.js';
 import { handler, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
@@ -164,6 +165,8 @@ export class KafkaSession {
     const missing = this.#sasl.isAdmitted ? missingFeatureOf(key) : undefined;
     if (missing !== undefined) this.#parts.faults.noteMissing(missing, client);
     const { api, serve } = this.#handlerOf(frame);
+    if (key === consumerGroupHeartbeat.key && !this.#hasLevelOf(api))
+      this.#parts.faults.noteMissing('consumerProtocol', client);
     const request = explained(`${api.name} version ${version}`, () => frame.body(api));
     const context = { authorization: this.#sasl.authorization, signal: this.#closed.signal };
     const response = await serve(request, { ...flow, ...client, version, context });
@@ -192,9 +195,15 @@ export class KafkaSession {
     );
   }
 
+  #hasLevelOf({ featureLevel = 0 }: Handler['api']): boolean {
+    return featureLevel <= this.#parts.featureLevel();
+  }
+
   #versions(errorCode: ErrorCode): ResponseInit<typeof apiVersions> {
+    // If librdkafka misses the heartbeat once, it says nothing and never sends one. After a refusal it tries again.
+    const neededKey = /rdkafka|confluent-kafka/.test(this.#software) ? consumerGroupHeartbeat.key : undefined;
     const apiKeys = this.#handlers
-      .filter(({ api }) => (api.featureLevel ?? 0) <= this.#parts.featureLevel())
+      .filter(({ api }) => this.#hasLevelOf(api) || api.key === neededKey)
       .map(({ api: { key, versions } }) => ({ apiKey: key, minVersion: versions[0], maxVersion: versions[1] }))
       .sort((one, other) => one.apiKey - other.apiKey);
     return { errorCode, apiKeys };

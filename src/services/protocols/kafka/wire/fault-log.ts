@@ -12,6 +12,7 @@ const rememberedClientsMax = 1000;
 export const missingFeatures = {
   transactions: 'Logboom has no transactions; remove transactional.id and use an idempotent producer',
   shareGroups: 'Logboom has no share groups; use a consumer group',
+  consumerProtocol: 'group.protocol=consumer needs feature level 6; finish the upgrade, or set group.protocol=classic',
 };
 
 export type MissingFeature = keyof typeof missingFeatures;
