@@ -5,6 +5,9 @@
 import type { LogboomError } from '../../lib/base/errors.js';
 import type { CommitResult, GroupCheckpoint } from '../../lib/proto/generated/logboom/v1/groups.js';
 import type { RequestContext } from '../../server/api/index.js';
+import type { KafkaProfile } from './members/live-group.js';
+
+export type { KafkaProfile };
 
 export interface ExternalMember {
   readonly memberId: string;
@@ -37,20 +40,6 @@ export interface ExternalMembership {
 export interface Shard {
   readonly topic: string;
   readonly shard: number;
-}
-
-/** The properties that a consumer declares when it joins, and may change later. */
-export interface KafkaProfile {
-  readonly clientId: string;
-  readonly clientHost: string;
-  /** The member is fenced if it keeps a revoked shard for this long. */
-  readonly rebalanceTimeoutMs: number;
-  readonly assignor: string;
-  readonly topicNames: readonly string[];
-  /** It is '' if the member has none. */
-  readonly pattern: string;
-  /** The topics that match the pattern. The member gets those that it may read. */
-  readonly matches: readonly string[];
 }
 
 export interface KafkaIdentity {

@@ -51,6 +51,7 @@ const uncaught = [
   'export-step-is-not-compared',
   'export-holds-nothing',
   'any-receiver-answers',
+  'own-settings-delete',
   'campaign-without-pre-vote',
   'joint-election-by-all-voters',
 ] as const;

@@ -215,7 +215,7 @@ export function leftovers({ dataDirectory }: ServerHost): string[] {
   const directory = path.join(dataDirectory, 'partitions');
   return readdirSync(directory).flatMap((name) => {
     // These files belong to the node, and stay. Any trim may be replacing one, and the next write reuses what a kill has left.
-    if (/^(removed|terms)\.json(\.new)?$/.test(name)) return [];
+    if (/^(removed|terms|\d+\.unused)\.json(\.new)?$/.test(name)) return [];
     if (!/^\d+(\.segments)?$/.test(name)) return [name];
     return readdirSync(path.join(directory, name)).filter((inner) => /\.(json|tmp)$/.test(inner));
   });

@@ -6,7 +6,6 @@ import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
 import type { AssignedShard, ShardLease } from '../../../lib/proto/generated/logboom/v1/groups.js';
-import type { KafkaProfile } from '../external-groups.js';
 import { leaseStartOf, moveCheckpoint } from '../shards/positions.js';
 import type { ShardCache } from '../shards/shard-cache.js';
 import { isReport, type ShardReport } from '../shards/shard-probe.js';
@@ -14,6 +13,20 @@ import { leaseOf, requireCapacityFor, type GroupDraft, type GroupsState } from '
 import type { StoredLease } from '../table/group-entries.js';
 import { requireCapacity } from '../table/limits.js';
 import { assign } from './assignment.js';
+
+/** The properties that a Kafka consumer declares when it joins, and may change later. */
+export interface KafkaProfile {
+  readonly clientId: string;
+  readonly clientHost: string;
+  /** The member is fenced if it keeps a revoked shard for this long. */
+  readonly rebalanceTimeoutMs: number;
+  readonly assignor: string;
+  readonly topicNames: readonly string[];
+  /** It is '' if the member has none. */
+  readonly pattern: string;
+  /** The topics that match the pattern. The member gets those that it may read. */
+  readonly matches: readonly string[];
+}
 
 export interface NativeMember {
   readonly id: string;
