@@ -12,7 +12,7 @@ function groupOf(flags: readonly string[], mayUseLeases = true): TestGroup {
   const { reads, electionTicks, heartbeatTicks } = { ...defaultReplicaOptions, ...replica };
   return new TestGroup(7, 3, {
     manager: {
-      mayUseLeases: () => mayUseLeases,
+      timingsAgree: () => mayUseLeases,
       replica: { ...defaultReplicaOptions, reads, electionTicks, heartbeatTicks },
     },
   });

@@ -285,7 +285,7 @@ export class ClusterMember {
       nodeHeartbeats: this.#links.nodeHeartbeats,
       nodesKnown: () => this.#scaleOut.nodesKnown,
       isCopy: this.#parts.directory.isCopy,
-      mayUseLeases: () => this.settings.agreeOnLeases,
+      timingsAgree: () => this.settings.timingsAgree,
       hasSeenFork: () => this.rollback.hasSeenFork,
       recordedRepository: (partitionId, replicaId) => this.view.repositoryOf(partitionId, replicaId),
     };

@@ -131,9 +131,9 @@ test('leases need the same timing on every node, as reported over its present co
     };
     nodeOf(2, flags, { handle });
     hellos.set(2, {});
-    expect(own.agreeOnLeases).toBe(false);
+    expect(own.timingsAgree).toBe(false);
     await own.compare();
-    return own.agreeOnLeases;
+    return own.timingsAgree;
   };
   expect(await agreesWith(leases)).toBe(true);
   expect(await agreesWith()).toBe(false);

@@ -33,8 +33,8 @@ export interface PartitionManagerOptions<Result, Machine extends StateMachine<Re
   readonly hasSeenFork?: () => boolean;
   /** See `ArchivingDependencies`. */
   readonly isCopy?: boolean;
-  /** See `RaftOptions`. */
-  readonly mayUseLeases?: () => boolean;
+  /** Whether all nodes have the same heartbeat, election timeout and leases. Leases and slower heartbeats at rest rely on that. */
+  readonly timingsAgree?: () => boolean;
   readonly storeProvider: OrderedStoreProvider;
   readonly createMachine: (partitionId: PartitionId) => Machine;
   /** A codec is required if a state machine has sealed segments. */

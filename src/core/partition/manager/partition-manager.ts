@@ -79,6 +79,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       replicas: this.#replicas,
       walHealth: this.walHealth,
       transport: options.nodeHeartbeats,
+      timingsAgree: options.timingsAgree ?? (() => true),
       onSample: () => this.#maintain(),
     });
   }

@@ -38,7 +38,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
     this.#options = options;
     this.#storage = storage;
     const leaseClock = makeLeaseClock(environment.clock, tickMs);
-    const { mayUseLeases = (): boolean => true } = options;
+    const { timingsAgree: mayUseLeases = (): boolean => true } = options;
     this.replicaOptions = {
       ...defaultReplicaOptions,
       ...options.replica,

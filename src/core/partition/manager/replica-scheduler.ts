@@ -27,6 +27,7 @@ export interface ReplicaSchedulerParts<Result, Machine extends StateMachine<Resu
   readonly walHealth: WalHealth;
   /** Undefined disables quiescence. */
   readonly transport: NodeHeartbeatTransport | undefined;
+  readonly timingsAgree: () => boolean;
   /** Called about once a second, after the replicas were sampled. */
   readonly onSample: () => void;
 }
@@ -124,9 +125,10 @@ export class ReplicaScheduler<Result, Machine extends StateMachine<Result>> {
     if (isSampleDue) this.#sample();
   }
 
-  /** Whether no replica needs ticks. */
+  /** Whether no replica needs ticks. A node with a shorter election timeout would take the slower heartbeats for silence. */
   get #isAtRest(): boolean {
-    return this.#parts.walHealth.isSound && this.#active.quietCount === this.#parts.replicas.size;
+    const { walHealth, replicas, timingsAgree } = this.#parts;
+    return walHealth.isSound && this.#active.quietCount === replicas.size && timingsAgree();
   }
 
   /** Runs before the replicas' ticks, so an epoch change that they cause takes effect from the next tick. */

@@ -50,7 +50,7 @@ export type MemberOptions = Pick<
   | 'nodesKnown'
   | 'hasSeenFork'
   | 'isCopy'
-  | 'mayUseLeases'
+  | 'timingsAgree'
   | 'clusterId'
   | 'recordedRepository'
 >;

@@ -29,7 +29,7 @@ const checkEveryMs = 1000;
 /** Every start pauses deletion for a moment, which is not worth a finding. */
 const usualPauseMs = 30_000;
 /** A lease holds only if every voter waits as long as its leader assumes. */
-const leasesKey = 'leases';
+const timingsKey = 'timings';
 const reportSchema = z.record(z.string(), z.union([z.number(), z.boolean(), z.string()]));
 
 export class SettingsComparison {
@@ -50,7 +50,7 @@ export class SettingsComparison {
     const { leaseDriftBound = 0, electionTimeoutMs, heartbeatMs } = parts.configuration.cluster;
     this.#own = {
       ...reportOf(parts.configuration),
-      [leasesKey]: `${leaseDriftBound} ${electionTimeoutMs} ${heartbeatMs}`,
+      [timingsKey]: `${leaseDriftBound} ${electionTimeoutMs} ${heartbeatMs}`,
     };
     this.#note(parts.nodeId, this.#own);
     this.#checks = new PeriodicTask(parts.clock, checkEveryMs, () => void this.compare());
@@ -89,12 +89,12 @@ export class SettingsComparison {
     return (view.presentNodes ?? []).map(({ id }) => id).filter((id) => !this.#reports.has(id));
   }
 
-  /** Whether no node can have answered a heartbeat under other settings for leases. A new connection may follow a restart. */
-  get agreeOnLeases(): boolean {
+  /** Whether no node can have answered a heartbeat under other timings. A new connection may follow a restart. */
+  get timingsAgree(): boolean {
     const { hellos } = this.#parts.links;
     return (
       [...hellos.values()].every((hello) => this.#heard.has(hello)) &&
-      [...this.reports.values()].every((report) => report[leasesKey] === this.#own[leasesKey])
+      [...this.reports.values()].every((report) => report[timingsKey] === this.#own[timingsKey])
     );
   }
 
