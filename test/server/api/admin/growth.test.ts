@@ -46,7 +46,7 @@ test('rates cover five minutes: a burst passes, and what retention deletes is no
   let wake = (): void => {};
   const setTimer = (_ms: number, fire: () => void): { cancel(): void } => ((wake = fire), { cancel() {} });
   const clock = { monotonicMs: () => nowMs, wallMs: () => 1e12 + nowMs, setTimer };
-  const old = { id: 1, createdMs: 0, bytesThrough: 1e9, storedBytes: 1e9, erasures: { lastLsn: 0 } };
+  const old = { id: 1, config: {}, createdMs: 0, bytesThrough: 1e9, storedBytes: 1e9, erasures: { lastLsn: 0 } };
   const [burst, capped] = [
     { ...old, name: 'burst' },
     { ...old, name: 'capped' },
