@@ -98,6 +98,7 @@ export const table: Readonly<Record<keyof typeof events, Row>> = {
   'front deleted and recovered': allExact,
   retention: frontExpired,
   'disk share': { ...frontExpired, state: both(exact) },
-  erasure: allExact,
+  // The state's snapshot stays, but it does not cover the erased record that a stopped instance has missed.
+  erasure: { ...allExact, state: { running: exact, resumed: stops('RECORDS_LOST') } },
   growth: { ...allExact, state: both(stops('STREAM_IS_SHARD')) },
 };
