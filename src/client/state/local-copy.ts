@@ -117,9 +117,13 @@ export class LocalCopy<State> {
     this.#endSeq = Math.max(this.#endSeq, nextSeq);
     const isUnchanged = nextSeq === this.#nextSeq && lastAppendMs === this.#lastAppendMs;
     if (this.#nextSeq >= this.#endSeq && !isUnchanged) await this.#checkOwnPosition(options);
+    let uncoveredSeq: number | undefined;
     while (this.#nextSeq < this.#endSeq) {
       const gap = await this.#applyRecords(options);
-      if (gap !== undefined && !(await this.#loadSnapshot(options))) throw gap;
+      if (gap === undefined || (await this.#loadSnapshot(options))) continue;
+      // The stream may have gone back between the gap and the search, and lost both the trim and its snapshot.
+      if (uncoveredSeq === this.#nextSeq) throw gap;
+      uncoveredSeq = this.#nextSeq;
     }
     if (nextSeq === this.#nextSeq) this.#lastAppendMs = lastAppendMs;
   }
