@@ -51,9 +51,9 @@ export interface KafkaHeartbeat extends KafkaIdentity {
   /** With 0 the member joins, and owns nothing. */
   readonly epoch: number;
   readonly sessionTimeoutMs: number;
-  /** It is undefined if the request has only changes, and the coordinator does not know the rest. */
+  /** The profile is undefined if the request names only what has changed, and the coordinator lacks the earlier values. */
   readonly profile: KafkaProfile | undefined;
-  /** It is undefined if the member has not said what it owns. */
+  /** The shards that the member says it owns; undefined if the request does not list them. */
   readonly owned: readonly Shard[] | undefined;
 }
 

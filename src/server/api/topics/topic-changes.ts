@@ -200,7 +200,7 @@ export class TopicChanges {
 
   #finishCreation(first: StreamView, context: CallContext): Promise<StreamView> {
     const { name } = first;
-    const advice = `it appears when it has all ${askedShardsOf(first)} shards, unless \`logboom topic delete ${name}\` gives it up`;
+    const advice = `it appears when it has all ${askedShardsOf(first)} shards, unless \`logboom topic delete ${name}\` cancels the creation`;
     return afterFirstStep(name, () => this.#spread(first, askedShardsOf, context), advice);
   }
 

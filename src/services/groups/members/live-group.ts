@@ -22,7 +22,7 @@ export interface KafkaProfile {
   readonly rebalanceTimeoutMs: number;
   readonly assignor: string;
   readonly topicNames: readonly string[];
-  /** It is '' if the member has none. */
+  /** The regular expression of the subscription; '' if the member subscribes only by name. */
   readonly pattern: string;
   /** The topics that match the pattern. The member gets those that it may read. */
   readonly matches: readonly string[];
@@ -57,7 +57,7 @@ export interface NativeMember {
 export interface KafkaState {
   readonly instanceId: string | undefined;
   epoch: number;
-  /** It is undefined for an owner that has sent this coordinator no heartbeat yet. */
+  /** The profile is undefined while this coordinator knows the member only from its stored leases. */
   readonly profile: KafkaProfile | undefined;
   /** The streams of the last response. */
   told: ReadonlySet<string>;

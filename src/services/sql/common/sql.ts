@@ -86,7 +86,7 @@ export type SqlEvent =
       readonly type: 'columns';
       readonly columns: readonly SqlColumn[];
       readonly notices?: readonly string[];
-      /** These say where the result may differ from PostgreSQL's. Only a statement of a session has any. */
+      /** The warnings say where the result may differ from PostgreSQL's. Only statements of PostgreSQL clients get them. */
       readonly warnings?: readonly string[];
     }
   /** `bytes` always holds whole rows. */

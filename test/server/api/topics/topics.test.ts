@@ -170,7 +170,7 @@ test('a creation that meets the limit of streams stays hidden, and can be given 
   await streams.create('other');
   const refusal = {
     reason: 'STREAM_LIMIT_REACHED',
-    message: expect.stringContaining('`logboom topic delete web` gives it up') as unknown,
+    message: expect.stringContaining('`logboom topic delete web` cancels the creation') as unknown,
     facts: { outcome: 'unknown' },
   };
   await expect(topics.create('web', { shards: 3, protected: true })).rejects.toMatchObject(refusal);

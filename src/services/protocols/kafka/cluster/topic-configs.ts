@@ -93,7 +93,7 @@ export function configsOf(
 ): ConfigEntry[] {
   const defaults = defaultRetentionOf(configuration.newTopics, topic, settings);
   const sourceOf = (isOwn: unknown): number => (isOwn ? sources.topic : sources.default);
-  // Of two entries with one name, the later one counts.
+  // A later entry replaces an earlier one of the same name.
   const entries = [
     ...[...knownConfigs].flatMap(([name, [, value]]) =>
       value === undefined ? [] : entry(name, value, sources.default),

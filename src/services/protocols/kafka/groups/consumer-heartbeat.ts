@@ -22,7 +22,7 @@ type Response = ResponseInit<typeof consumerGroupHeartbeat>;
 export const assignorName = 'uniform';
 
 const epochs = { join: 0, leave: -1, leaveForRestart: -2 };
-/** In this protocol the broker sets the timeout. This is Kafka's default. */
+/** The broker sets the session timeout in this protocol, and this value is Kafka's default. */
 const sessionTimeoutMs = 45_000;
 /** A member learns of a change only from its next heartbeat. */
 const intervalMs = { stable: 2000, reconciling: 500 };
@@ -87,7 +87,7 @@ async function renew(parts: KafkaParts, patterns: TopicPatterns, request: Reques
   const { groupId, memberEpoch: epoch, topicPartitions } = request;
   const { context } = call;
   const { members } = parts.groups;
-  // In version 0 the broker chooses the id.
+  // A client of version 0 joins without a member id, and expects the broker to choose one.
   const memberId = request.memberId || randomUUID();
   const known = epoch === epochs.join ? undefined : await members.find(groupId, memberId, context);
   const profile = await profileOf(patterns, request, known?.profile, call);

@@ -238,7 +238,7 @@ export const offsetDelete = defineApi({
 
 const partitionsById = array({ topicId: uuid, partitions: array(int32) });
 
-/** In a request, null or -1 means that the field is as in the last one. */
+/** A request sends null or -1 for a field that has not changed since the member's previous heartbeat. */
 export const consumerGroupHeartbeat = defineApi({
   key: 68,
   name: 'ConsumerGroupHeartbeat',
