@@ -8,7 +8,7 @@ import { append, callsOf, checkpointsOf, commitAlone, type Call } from '../../se
 import { eventually } from '../../support/patience.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
-import { failSyncs, leaveChangesUnfinished } from '../../support/topic-changes.js';
+import { doubleSyncs, failSyncs, leaveChangesUnfinished } from '../../support/topic-changes.js';
 
 interface Notice {
   readonly code: string;
@@ -108,6 +108,7 @@ test('the partition of the groups is the older one: shards, held records and exp
   expect.soft(subjectsOf(notices, 'EXPORT_ROLLED_BACK')).toEqual(['e']);
 
   const { call, run, stop, takenIn } = await start();
+  doubleSyncs();
   await call('EnsureTopic', { name: 'wide' });
   for (const name of ['wide', 'grown', 'kept']) {
     const { topic } = await call('UpdateTopic', { name, shards: 2 });

@@ -76,6 +76,8 @@ export class ShardSync {
   readonly #streams: StreamMethods;
   readonly #forwarding: Forwarding;
   readonly #logger: Logger;
+  /** The topic ids that were reported, by shard. Two syncs at once both succeed if the revision stays the same. */
+  readonly #takenInBy = new Map<string, number>();
 
   constructor(streams: StreamMethods, forwarding: Forwarding, logger: Logger) {
     this.#streams = streams;
@@ -176,13 +178,15 @@ export class ShardSync {
         ),
         sharding,
       });
-      if (shard.sharding?.topicId !== topicId) this.#reportTakenIn(shard);
+      if (shard.sharding?.topicId !== topicId) this.#reportTakenIn(shard, topicId);
     }
     return true;
   }
 
   /** The restore has reported the shard, but a sender or a Kafka client may create its topic long after that. */
-  #reportTakenIn({ name, firstSeq, nextSeq }: StreamView): void {
+  #reportTakenIn({ name, firstSeq, nextSeq }: StreamView, topicId: number): void {
+    if (this.#takenInBy.get(name) === topicId) return;
+    this.#takenInBy.set(name, topicId);
     const message =
       'a topic has taken in a restored shard with the records of another topic of its name, which was lost or deleted; ' +
       'to be rid of them, save the records that you need, delete the topic and create it again';
