@@ -48,9 +48,9 @@ export const onlyInSoak = [
   'integration/third-party/{monitoring,postgres-dialect,python-client,ripgrep}',
   'integration/third-party/{shippers/*,stores/azure}',
   'services/{protocols/postgres/dialect,query/erasure/against-naive,query/in-repository,sql/{aggregation,limits,segments}}',
-  'integration/node/full-disk-deletion',
+  'integration/{cluster/full-follower,node/full-disk-deletion}',
   'integration/cluster/old-disks.long',
-  'console/{long-search,owners,pages,search-box}',
+  'console/{long-search,owners,pages,search-box,stale}',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
 ];
 
@@ -77,7 +77,7 @@ export const notInQuick = [
 ];
 
 /** Of the other files, `npm test` has the fastest: as many as take this share of their recorded time. The rest are slow. */
-const quickShare = 1 / 8;
+const quickShare = 1 / 10;
 
 /** These keep their files on the real disk, because they are about syncs, reserved space, uncached writes, and inode numbers that come again. */
 export const onRealDisk = [
@@ -125,7 +125,7 @@ const mocksModules = /\bvi\.(mock|doMock|resetModules)\(/;
  */
 const needsOwnProcess = /\bvi\.useFakeTimers\((\)|.*'set)|'node:v8'|process\.(memoryUsage|getActiveResourcesInfo)\(/;
 /** A file without rounds, a seed or a program of the soak would do in the soak just what it does in CI. */
-const variesInSoak = /\/rounds\.js'|'fast-check'|\b(testSeed|soakProgram)\(/;
+const variesInSoak = /\/rounds\.js'|'fast-check'|\b(testSeed|soakProgram|restoresAll)\(/;
 
 const matchers = Object.entries(projects).map(([project, pattern]) => ({ project, matches: picomatch(pattern) }));
 const isOnlyInSoak = picomatch(onlyInSoak);

@@ -7,7 +7,7 @@ import { makePlan } from '../../cluster-sim/faults/make-plan.js';
 import type { Plan, Profile } from '../../cluster-sim/plan.js';
 import { timeLinePage } from '../../cluster-sim/report/time-line-page.js';
 import { bundledSimulator, mutatedRunPlan } from '../support/mutated.js';
-import { rounds } from '../support/rounds.js';
+import { isSoak, rounds } from '../support/rounds.js';
 
 const { runPlan, runSeed } = await bundledSimulator();
 
@@ -43,16 +43,19 @@ describe('a seed takes the same course each time', () => {
   });
 });
 
-test('a few seeds of `tiering` evict files, read their records from the repository, and bring them back', async () => {
-  let wanted = ['files evicted under faults', 'pages read that no disk has', 'evicted files brought back'];
-  // Any change of the server gives a seed another course, so further ones run until all is reached.
-  for (let seed = 1; seed <= 2 || (seed <= 20 && wanted.length > 0); seed += 1) {
-    const { outcome, counts } = await inMacrotask(() => runSeed(seed, { profile: 'tiering', durationMs: 40_000 }));
-    expect(describeOutcome(outcome)).toBe('passed');
-    wanted = wanted.filter((name) => (counts[name] ?? 0) === 0);
-  }
-  expect(wanted).toEqual([]);
-});
+test.runIf(isSoak)(
+  'a few seeds of `tiering` evict files, read their records from the repository, and bring them back',
+  async () => {
+    let wanted = ['files evicted under faults', 'pages read that no disk has', 'evicted files brought back'];
+    // Any change of the server gives a seed another course, so further ones run until all is reached.
+    for (let seed = 1; seed <= 2 || (seed <= 20 && wanted.length > 0); seed += 1) {
+      const { outcome, counts } = await inMacrotask(() => runSeed(seed, { profile: 'tiering', durationMs: 40_000 }));
+      expect(describeOutcome(outcome)).toBe('passed');
+      wanted = wanted.filter((name) => (counts[name] ?? 0) === 0);
+    }
+    expect(wanted).toEqual([]);
+  },
+);
 
 test('seeds differ', async () => {
   const hashes = await Promise.all([1, 2, 3].map(async (seed) => (await run(makePlan(seed, 'wired', 5000))).traceHash));

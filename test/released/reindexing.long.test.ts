@@ -3,6 +3,7 @@ import { beforeAll, expect, test } from 'vitest';
 import type { LogboomClient } from '../../src/client/index.js';
 import { ServerHost } from '../integration/support/server-process.js';
 import { SeededRandom } from '../integration/support/random.js';
+import { isSoak } from '../support/rounds.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { today, type Build } from './support/build.js';
 import { fixtureSettings, lineOf, recordsOf } from './support/contents.js';
@@ -100,35 +101,38 @@ test('local segments are reindexed in the background, and remote ones by the com
   expect(node.process.faults).toEqual([]);
 });
 
-test('small segments of that release are merged, also remote ones, and give the same answers', async () => {
-  const node = await ServerHost.make({
-    ...fixtureSettings,
-    stateStore: { flushAgeMs: 100 },
-    sealing: { ...sealing, segmentBatches: 1 },
-    snapshots: { repository: await temporaryDirectory(), automatic: false },
-  });
-  const { program } = node;
-  node.program = release.server;
-  await node.start();
-  let client = node.client();
-  for (const [topic, settings] of Object.entries(topics)) {
-    await client.topics.create(topic, settings);
-    for (let seq = 0; seq < batches; seq += 1) await client.append(topic, [lineAt(seq)]);
-    await expect.poll(async () => (await client.streams.get(topic)).sealedRecords).toBe(batches);
-  }
-  await client.cluster.createSnapshot((await client.streams.get('tiered')).partition);
-  await expect.poll(async () => (await client.streams.get('tiered')).diskBytes).toBe(0);
-  const expected = await answersOf(client);
-  await node.process.stop();
+test.runIf(isSoak)(
+  'small segments of that release are merged, also remote ones, and give the same answers',
+  async () => {
+    const node = await ServerHost.make({
+      ...fixtureSettings,
+      stateStore: { flushAgeMs: 100 },
+      sealing: { ...sealing, segmentBatches: 1 },
+      snapshots: { repository: await temporaryDirectory(), automatic: false },
+    });
+    const { program } = node;
+    node.program = release.server;
+    await node.start();
+    let client = node.client();
+    for (const [topic, settings] of Object.entries(topics)) {
+      await client.topics.create(topic, settings);
+      for (let seq = 0; seq < batches; seq += 1) await client.append(topic, [lineAt(seq)]);
+      await expect.poll(async () => (await client.streams.get(topic)).sealedRecords).toBe(batches);
+    }
+    await client.cluster.createSnapshot((await client.streams.get('tiered')).partition);
+    await expect.poll(async () => (await client.streams.get('tiered')).diskBytes).toBe(0);
+    const expected = await answersOf(client);
+    await node.process.stop();
 
-  node.program = program;
-  await node.start({ sealing: { ...sealing, mergeIntervalMs: 20 } });
-  client = node.client();
-  await expect
-    .poll(async () => (await node.metrics()).sum('logboom_sealing_merges_total'))
-    .toBe(Object.keys(topics).length);
-  expect(await answersOf(client)).toEqual(expected);
-});
+    node.program = program;
+    await node.start({ sealing: { ...sealing, mergeIntervalMs: 20 } });
+    client = node.client();
+    await expect
+      .poll(async () => (await node.metrics()).sum('logboom_sealing_merges_total'))
+      .toBe(Object.keys(topics).length);
+    expect(await answersOf(client)).toEqual(expected);
+  },
+);
 
 test('release 0.4.0 can search new segments while its level is held, and afterwards all gain the index of ids', async () => {
   const node = await ServerHost.make({ ...fixtureSettings, sealing: { ...sealing, segmentBatches: 1, merge: false } });

@@ -15,7 +15,7 @@ import {
   type ForkedState,
   type RecordedForked,
 } from './support/forked.js';
-import { hasForks, releases } from './support/releases.js';
+import { hasForks, releases, restoresAll } from './support/releases.js';
 import { extract, recordedIn, verifyAndRestore } from './support/stored.js';
 
 /** One page reads a great many tiny segments, which on a busy machine takes longer than the default deadline. */
@@ -39,7 +39,7 @@ describe.each(releases.filter(hasForks))('the forked history of $version', (rele
     await today.output(['snapshot', 'verify', '--repository', repository, '--cluster', history]);
   });
 
-  test('is restored with its data directory as a survivor', async () => {
+  test.runIf(restoresAll(release))('is restored with its data directory as a survivor', async () => {
     const node = await ServerHost.make(forkedSettings(extract(release, 'forked-repository')));
     const survivor = extract(release, 'forked-node');
     await today.output(['snapshot', 'restore', '--config', configurationOf(node), '--survivor', survivor]);

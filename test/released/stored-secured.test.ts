@@ -5,7 +5,7 @@ import { startRemoteWrite, type RemoteWrite } from '../everything/remote-write.j
 import type { ServerHost } from '../integration/support/server-process.js';
 import { consoleUrlAt, statusOfRead } from '../services/access/sign-in/support.js';
 import { withRepository } from './support/contents.js';
-import { hasSignIn, releases } from './support/releases.js';
+import { hasSignIn, releases, restoresAll } from './support/releases.js';
 import { adminToken, post, readSecured, securedNode, signInStep, type RecordedSecured } from './support/secured.js';
 import { textsOf } from './support/services.js';
 import { extract, recordedIn, setClocks, verifyAndRestore } from './support/stored.js';
@@ -13,7 +13,9 @@ import { extract, recordedIn, setClocks, verifyAndRestore } from './support/stor
 describe.each(releases.filter(hasSignIn))('the secured node of $version', (release) => {
   const recorded = recordedIn<RecordedSecured>(release, 'secured');
 
-  test.each(['data directory', 'repository'])('opens whole from its %s, and goes on', async (source) => {
+  const sources = restoresAll(release) ? ['data directory', 'repository'] : ['data directory'];
+
+  test.each(sources)('opens whole from its %s, and goes on', async (source) => {
     const isRestored = source === 'repository';
     const remoteWrite = await startRemoteWrite();
     const { node } = await securedNode({

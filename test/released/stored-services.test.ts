@@ -10,7 +10,7 @@ import { startAgent } from './support/agent.js';
 import { extractArchive } from './support/archive.js';
 import { jsonLines, today } from './support/build.js';
 import { fixedDirectory } from './support/fixed-directory.js';
-import { hasSealing, hasServices, pinnedFile, releases } from './support/releases.js';
+import { hasSealing, hasServices, pinnedFile, releases, restoresAll } from './support/releases.js';
 import {
   agentSettings,
   all,
@@ -82,7 +82,7 @@ describe.each(releases.filter(hasServices))('what the services of $version store
     },
   );
 
-  test('in a snapshot repository is restored whole, and all of them go on', async () => {
+  test.runIf(restoresAll(release))('in a snapshot repository is restored whole, and all of them go on', async () => {
     const node = await servicesNode();
     const recorded = extract('services-repository');
     await verifyAndRestore(node);

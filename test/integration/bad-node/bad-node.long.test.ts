@@ -33,7 +33,6 @@ const rows: readonly Row[] = [
     name: 'a disk that is put back beside a witness',
     spoil: defects.rollBackBesideWitness,
     ...rolledBack,
-    runsInCi: true,
   },
   {
     name: 'a clock that is ahead',

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { filesBelow, rot } from '../../support/sealing/bit-rot.js';
 import { patienceMs } from '../../support/patience.js';
+import { isSoak } from '../../support/rounds.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { segmentFiles } from '../support/sealed-history.js';
@@ -92,34 +93,38 @@ test('a corrupt leader is kept while it has the last copy of another batch', { t
   for (const [name, value] of Object.entries(values)) await expect.poll(() => textsOf(client, name)).toEqual([value]);
 });
 
-test('--force declares no batch lost that a running follower has', { timeout: 4 * patienceMs }, async () => {
-  const repository = await temporaryDirectory();
-  const trim = { delayMs: 0, marginEntries: 0 };
-  const cluster = await ClusterHosts.make({ ...settingsWith(repository), partitions: 1, trim });
-  await cluster.start();
-  const client = cluster.client({ ...patient, codec: 'none' });
-  await keepLeaders(client);
-  const value = 'rotten '.repeat(5000);
-  await expect.poll(() => client.streams.create('s', { ifNotExists: true })).toBeDefined();
-  await client.append('s', [value], { producer: { id: 'p', firstRecordNumber: 0 } });
-  const leader = await cluster.leaderOf(1, client);
-  const { archivedLsn } = await client.cluster.createSnapshot(1);
-  await expect.poll(async () => (await client.cluster.trim(1)).trimPoint).toBe(archivedLsn);
-  // The trim point is stored with the next write.
-  await client.streams.create('other');
-  await until(client, 'all is persisted', ({ replicas }) =>
-    replicas.every((one) => one.persistedLsn === one.commitLsn),
-  );
-  await cluster.node((leader % 3) + 1).process.kill();
-  for (const file of filesBelow(repository)) if (file.includes('/1/chunks/')) rmSync(file);
-  rot(cluster.node(leader).dataDirectory, value);
-  await expect(textsOf(client, 's')).rejects.toMatchObject({ reason: 'DATA_CORRUPT' });
+test.runIf(isSoak)(
+  '--force declares no batch lost that a running follower has',
+  { timeout: 4 * patienceMs },
+  async () => {
+    const repository = await temporaryDirectory();
+    const trim = { delayMs: 0, marginEntries: 0 };
+    const cluster = await ClusterHosts.make({ ...settingsWith(repository), partitions: 1, trim });
+    await cluster.start();
+    const client = cluster.client({ ...patient, codec: 'none' });
+    await keepLeaders(client);
+    const value = 'rotten '.repeat(5000);
+    await expect.poll(() => client.streams.create('s', { ifNotExists: true })).toBeDefined();
+    await client.append('s', [value], { producer: { id: 'p', firstRecordNumber: 0 } });
+    const leader = await cluster.leaderOf(1, client);
+    const { archivedLsn } = await client.cluster.createSnapshot(1);
+    await expect.poll(async () => (await client.cluster.trim(1)).trimPoint).toBe(archivedLsn);
+    // The trim point is stored with the next write.
+    await client.streams.create('other');
+    await until(client, 'all is persisted', ({ replicas }) =>
+      replicas.every((one) => one.persistedLsn === one.commitLsn),
+    );
+    await cluster.node((leader % 3) + 1).process.kill();
+    for (const file of filesBelow(repository)) if (file.includes('/1/chunks/')) rmSync(file);
+    rot(cluster.node(leader).dataDirectory, value);
+    await expect(textsOf(client, 's')).rejects.toMatchObject({ reason: 'DATA_CORRUPT' });
 
-  const { recovered, givenUp } = await client.cluster.giveUpSegments(1, { force: true });
-  expect([recovered.length, givenUp, await textsOf(client, 's')]).toEqual([1, [], [value]]);
-});
+    const { recovered, givenUp } = await client.cluster.giveUpSegments(1, { force: true });
+    expect([recovered.length, givenUp, await textsOf(client, 's')]).toEqual([1, [], [value]]);
+  },
+);
 
-test(
+test.runIf(isSoak)(
   'a corrupt leader is rebuilt once the others can do without it, and a segment is declared lost once all have answered',
   { timeout: 4 * patienceMs },
   async () => {

@@ -15,7 +15,7 @@ import type { WriterOptions } from '../support/writers.js';
 import { patienceMs } from '../../support/patience.js';
 import { rounds } from '../../support/rounds.js';
 
-const kills = rounds(4, 25);
+const kills = rounds(3, 25);
 
 const kib = 1024;
 const segmentBytesMin = 1024 * kib;

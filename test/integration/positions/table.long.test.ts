@@ -24,7 +24,7 @@ function sample<Item>(items: readonly Item[], count: number): Item[] {
   return left;
 }
 
-const rows = sample(Object.keys(events) as (keyof typeof events)[], rounds(3, Infinity));
+const rows = sample(Object.keys(events) as (keyof typeof events)[], rounds(1, Infinity));
 const named = process.env['LOGBOOM_TEST_COLUMNS']?.split(',') as Column[] | undefined;
 const available = (Object.keys(holders) as Column[]).filter((column) => !(holders[column] as Holder).isMissing);
 

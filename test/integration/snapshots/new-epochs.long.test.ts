@@ -4,7 +4,7 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { eventually } from '../../support/patience.js';
-import { rounds } from '../../support/rounds.js';
+import { isSoak, rounds } from '../../support/rounds.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { copyOf } from '../support/local-node.js';
 import { ServerHost, type Settings } from '../support/server-process.js';
@@ -137,7 +137,7 @@ test('a fork cuts where the backup ended, although nothing has given it away and
   expect(await epochOf(client)).toBe(forked);
 });
 
-test('the end of the backup is remembered over restarts while the repository is away', async () => {
+test.runIf(isSoak)('the end of the backup is remembered over restarts while the repository is away', async () => {
   const settings = withRepository();
   const { repository } = settings.snapshots;
   const { host, client, epoch, goBack } = await backedUp(settings);
@@ -194,7 +194,7 @@ async function threeNodes() {
   return { cluster, client, epoch: await epochOf(client) };
 }
 
-test('an accepted rollback cuts at the end of the longest log that is left', async () => {
+test.runIf(isSoak)('an accepted rollback cuts at the end of the longest log that is left', async () => {
   const { cluster, client, epoch } = await threeNodes();
   await cluster.node(2).process.stop();
   const backup = copyOf(cluster.node(2).dataDirectory);
@@ -248,7 +248,7 @@ test('a witness that returns to a majority without its records ends the epochs o
   expect(lost.ranges).toMatchObject([{ stream: 'app', fromSeq: 2, toSeq: 3 }]);
 });
 
-test('a partition of one replica gets new epochs when a peer has seen a newer disk', async () => {
+test.runIf(isSoak)('a partition of one replica gets new epochs when a peer has seen a newer disk', async () => {
   const cluster = await ClusterHosts.make({ ...twoPartitions, cluster: { replicationFactor: 1 } });
   await cluster.start();
   const client = cluster.client();

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { supportedFeatureLevel } from '../../../src/core/metadata/feature-level.js';
-import { rounds } from '../../support/rounds.js';
+import { isSoak, rounds } from '../../support/rounds.js';
 
 export interface Release {
   readonly version: string;
@@ -29,6 +29,12 @@ const newestOfLowerLevel = releases.findLastIndex(({ featureLevel }) => featureL
 
 /** The rolling upgrades begin at these. CI has the newest release, and one whose feature level rises under the load. */
 export const upgradedReleases: readonly Release[] = rounds(releases.slice(newestOfLowerLevel), releases);
+
+/**
+ * Whether this run also restores the repositories of the release's further fixtures. CI opens the data directories of all fixtures,
+ * and restores one repository of every release.
+ */
+export const restoresAll = (release: Release): boolean => isSoak || release === releases.at(-1);
 
 /** Whether the release has more than streams: topics, search, groups, exports, the agent, and the HTTP and Kafka listeners. */
 export const hasServices = ({ featureLevel }: Release): boolean => featureLevel >= 2;

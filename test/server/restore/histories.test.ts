@@ -198,29 +198,32 @@ test.each(rounds(['the command'], ['the command', 'the leader alone']))(
   },
 );
 
-test('a fork does not bring back a record that it has erased from the history that it has left', async () => {
-  const { repository, start } = await backedUp();
-  let skippedMs = 0;
-  const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
-  const erase = async (node: TestNode, text: string): Promise<void> =>
-    expect(await command(node, 'erase', `{topic="s"} |= "${text}"`, '--yes', '--wait')).toMatchObject({ code: 0 });
-  const keeper = await start('data', { environment: { clock } });
-  await snapshot(keeper);
-  const fork = await start('copy', { environment: { clock } });
-  await expect.poll(() => findingsOf(fork)).toContain('HISTORY_DIVERGED');
-  const forked = await command(fork, 'snapshot', 'fork');
-  expect(forked.code).toBe(0);
-  expect(forked.errors).toContain('groups and exports may now repeat');
-  skippedMs = 45_000;
-  await Promise.all([erase(fork, 'old 3'), erase(keeper, 'old 5').then(() => erase(keeper, 'old 6'))]);
-  await expect.poll(() => readdir(`${fork.directory}/partitions/1.segments`)).toEqual([]);
-  const folder = `${repository}/${(await readdir(repository)).find((name) => /\.[0-9a-f]{8}$/.test(name))}/1/segments`;
-  await rm(`${folder}/${(await readdir(folder)).sort((one, other) => parseInt(one) - parseInt(other)).at(-1)}`);
-  await snapshot(fork);
+test.runIf(isSoak)(
+  'a fork does not bring back a record that it has erased from the history that it has left',
+  async () => {
+    const { repository, start } = await backedUp();
+    let skippedMs = 0;
+    const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
+    const erase = async (node: TestNode, text: string): Promise<void> =>
+      expect(await command(node, 'erase', `{topic="s"} |= "${text}"`, '--yes', '--wait')).toMatchObject({ code: 0 });
+    const keeper = await start('data', { environment: { clock } });
+    await snapshot(keeper);
+    const fork = await start('copy', { environment: { clock } });
+    await expect.poll(() => findingsOf(fork)).toContain('HISTORY_DIVERGED');
+    const forked = await command(fork, 'snapshot', 'fork');
+    expect(forked.code).toBe(0);
+    expect(forked.errors).toContain('groups and exports may now repeat');
+    skippedMs = 45_000;
+    await Promise.all([erase(fork, 'old 3'), erase(keeper, 'old 5').then(() => erase(keeper, 'old 6'))]);
+    await expect.poll(() => readdir(`${fork.directory}/partitions/1.segments`)).toEqual([]);
+    const folder = `${repository}/${(await readdir(repository)).find((name) => /\.[0-9a-f]{8}$/.test(name))}/1/segments`;
+    await rm(`${folder}/${(await readdir(folder)).sort((one, other) => parseInt(one) - parseInt(other)).at(-1)}`);
+    await snapshot(fork);
 
-  expect((await command(fork, 'partition', 'give-up', '1', '--yes')).text).toMatch(/^declared lost: .*seqs 0 to 9/);
-  expect(await read(fork)).toEqual(old.slice(10));
-});
+    expect((await command(fork, 'partition', 'give-up', '1', '--yes')).text).toMatch(/^declared lost: .*seqs 0 to 9/);
+    expect(await read(fork)).toEqual(old.slice(10));
+  },
+);
 
 /** A snapshot with a low LSN has the latest time. */
 function outOfOrder(softwareVersion: string, isClaimed: boolean) {

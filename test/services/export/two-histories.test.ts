@@ -277,7 +277,7 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     },
   );
 
-  test('an erasure lists the files of earlier epochs, but not for seqs beyond their fork', async () => {
+  test.runIf(isSoak)('an erasure lists the files of earlier epochs, but not for seqs beyond their fork', async () => {
     const { place, original, restoreCopy } = await twoCopies();
     await original.append('undone', 3);
     await original.flush();
