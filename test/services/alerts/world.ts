@@ -66,6 +66,9 @@ export class TestReceiver implements Receiver {
   readonly resendMs: number = 60_000;
   readonly taken: (AlertNotification & { readonly atMs: number })[] = [];
   readonly name: string;
+  readonly attemptsMs: number[] = [];
+  pace: Receiver['pace'];
+  refusal = new Error('it is away');
   refuses: (notice: AlertNotification) => boolean = () => false;
   readonly #clock: ManualClock;
 
@@ -83,7 +86,8 @@ export class TestReceiver implements Receiver {
   }
 
   async send(notices: readonly AlertNotification[]): Promise<void> {
-    if (notices.some(this.refuses)) throw new Error('it is away');
+    this.attemptsMs.push(this.#clock.nowMs);
+    if (notices.some(this.refuses)) throw this.refusal;
     this.taken.push(...notices.map((notice) => ({ ...notice, atMs: this.#clock.nowMs })));
   }
 }

@@ -35,8 +35,14 @@ export interface AlertNotification extends Alert {
    * sent again.
    */
   readonly endsUnixMs: number;
-  /** The rule's annotations as they were written, before their templates were filled in. */
-  readonly writtenAnnotations: LabelSet;
+}
+
+/** How the engine keeps to the rate limit of a service. */
+export interface Pace {
+  /** The least time from the end of one attempt to the next. */
+  readonly intervalMs: number;
+  /** Whether one request can stand for several alerts. Otherwise an attempt has only one. */
+  readonly merges: boolean;
 }
 
 export interface Receiver {
@@ -47,12 +53,13 @@ export interface Receiver {
   readonly name: string;
   /** How often a firing alert is sent again. Alertmanager forgets alerts, and needs about a minute. */
   readonly resendMs: number;
+  readonly pace?: Pace | undefined;
   /** Only a named receiver has this, and gets the alerts of only the rules that choose it. */
   readonly takes?: (ruleLabels: LabelSet) => boolean;
   /**
    * Makes one attempt, with its own timeout, and resolves when the receiver has accepted all notices. The engine makes
    * one call at a time, with up to 64 notices that differ in their labels, and tries again after a failure. The error's
-   * message is shown to users.
+   * message is shown to users. A `StatusError` may ask for a pause.
    */
   send(notifications: readonly AlertNotification[], signal: AbortSignal): Promise<void>;
 }

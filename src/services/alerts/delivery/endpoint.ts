@@ -3,13 +3,14 @@
  * repeat them.
  */
 import { readFile } from 'node:fs/promises';
-import { STATUS_CODES } from 'node:http';
+import { STATUS_CODES, type IncomingHttpHeaders } from 'node:http';
 import { unescape } from 'node:querystring';
 import { messageOf } from '../../../lib/base/errors.js';
 import { decodeTextFile } from '../../../lib/base/text-file.js';
-import { formatDurationMs } from '../../../lib/base/units.js';
+import { formatDurationMs, hourMs } from '../../../lib/base/units.js';
 import { ProxyError, proxyNote, throughProxy } from '../../../lib/platform/outgoing/proxy-rule.js';
 import { sendRequest } from '../../../lib/platform/outgoing/request.js';
+import { StatusError } from '../common/status-error.js';
 
 export interface EndpointOptions {
   readonly kind: 'alertmanager' | 'webhook' | 'remoteWrite';
@@ -26,16 +27,13 @@ export interface EndpointOptions {
 /** Slack's reasons have this form, as in `channel_is_archived`. Any other answer may repeat a secret or a log line. */
 const reasonCode = /^[a-z]{1,20}(_[a-z]{1,20}){1,5}$/;
 
-export class StatusError extends Error {
-  readonly status: number;
-  /** The start of the response's body, which must not be shown. Only remote write and named receivers read it. */
-  readonly answer: string;
+/** A mistaken header must not stop the alerts for days. */
+const retryAfterMsMax = hourMs;
 
-  constructor(status: number, advice: string, answer: string) {
-    super(`it answered ${status} ${STATUS_CODES[status] ?? ''}; ${advice}`);
-    this.status = status;
-    this.answer = answer;
-  }
+/** `Retry-After` has seconds, or a date by the clock of the receiver. */
+function retryAfterMsOf({ 'retry-after': text = '', date = '' }: IncomingHttpHeaders): number | undefined {
+  const ms = /^[\d.]+$/.test(text) ? 1000 * Number(text) : Date.parse(text) - (Date.parse(date) || Date.now());
+  return ms >= 0 ? Math.min(ms, retryAfterMsMax) : undefined;
 }
 
 export class Endpoint {
@@ -82,10 +80,12 @@ export class Endpoint {
     const timer = setTimeout(() => request.destroy(late), timeoutMs);
     let status: number;
     let answer = '';
+    let retryAfterMs: number | undefined;
     try {
       const response = await responded;
       status = response.statusCode ?? 0;
       if (status >= 200 && status < 300) return response.headers['content-type'] ?? '';
+      retryAfterMs = retryAfterMsOf(response.headers);
       if (kind === 'remoteWrite' || this.#options.named !== undefined)
         answer = String((await response[Symbol.asyncIterator]().next()).value ?? '');
     } catch (error) {
@@ -98,7 +98,13 @@ export class Endpoint {
       request.destroy();
     }
     const reason = reasonCode.test(answer) ? `its reason is ${answer}; ` : '';
-    throw new StatusError(status, reason + this.#adviceFor(status) + throughProxy(url), answer);
+    const advice = reason + this.#adviceFor(status) + throughProxy(url);
+    throw new StatusError(
+      `it answered ${status} ${STATUS_CODES[status] ?? ''}; ${advice}`,
+      status,
+      answer,
+      retryAfterMs,
+    );
   }
 
   async #authorization(): Promise<{ authorization?: string }> {
@@ -148,6 +154,7 @@ export class Endpoint {
     if (status === 404 || status === 405 || status === 410) return `check the path in ${this.#urlSetting}`;
     if (status === 407) return 'check the user and the password in HTTP_PROXY';
     if (status === 413) return 'raise its limit on the size of requests';
+    if (status === 429) return 'look for other senders that use up its rate limit, or have the limit raised';
     return 'see its log';
   }
 }

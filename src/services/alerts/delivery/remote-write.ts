@@ -6,7 +6,8 @@ import { ProtobufWriter, WireType } from '../../../lib/base/protobuf.js';
 import type { Configuration } from '../../../server/config/index.js';
 import { joinLabels } from '../common/labels.js';
 import type { LabelSet, MetricSample, SampleDestination, SampleRefusal } from '../common/ports.js';
-import { Endpoint, StatusError } from './endpoint.js';
+import { StatusError } from '../common/status-error.js';
+import { Endpoint } from './endpoint.js';
 
 const protocolHeaders = {
   'content-type': 'application/x-protobuf',

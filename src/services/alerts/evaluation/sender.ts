@@ -7,6 +7,7 @@ import { orAborted } from '../../../lib/async/abort.js';
 import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
 import type { AlertNotification, Receiver } from '../common/ports.js';
 import { problemOf } from '../common/problems.js';
+import { StatusError } from '../common/status-error.js';
 import { isActive, keys, takenBy, type AlertEntries, type AlertsState, type StoredAlert } from '../state/entries.js';
 import { owedTo, silencesOf } from '../state/silences.js';
 import { alertsPerChange, change, nowMsOf, type TermParts } from './parts.js';
@@ -15,6 +16,10 @@ import type { Withdrawals } from './withdrawals.js';
 
 const noticesMax = 64;
 const retry = { minMs: 250, maxMs: 15_000 };
+/** The pause after a 429 that names none, for a paced receiver. PagerDuty counts the events of the last minute. */
+const throttledPauseMs = 60_000;
+/** A receiver that asks for pauses is in order, until they add up to this without a success between them. */
+const throttledMsMax = 10 * 60_000;
 /**
  * Alertmanager notifies nobody of an alert that resolves within its `group_wait`. So when a firing is delivered late,
  * its resolution follows only after the alert's real duration, up to this limit.
@@ -59,7 +64,7 @@ function assertSendable(due: readonly Due[], receiver: string): void {
 
 export class AlertSender {
   readonly receiver: Receiver;
-  /** The error of the last attempt, or an empty string after a success. */
+  /** The error of the last attempt, or an empty string after a success or a request for a short pause. */
   lastError = '';
   readonly #parts: TermParts;
   readonly #presenter: Presenter;
@@ -73,7 +78,9 @@ export class AlertSender {
   /** The number of failed attempts, by the alert's key. */
   readonly #attempts = new Map<string, number>();
   #failures = 0;
-  #retryMs = 0;
+  #throttledMs = 0;
+  /** The monotonic time before which no attempt is made. */
+  #nextAttemptMs = 0;
   #idle = { revision: -1, untilMs: 0 };
 
   constructor(parts: TermParts, presenter: Presenter, withdrawals: Withdrawals, receiver: Receiver) {
@@ -89,13 +96,15 @@ export class AlertSender {
     return [...entries.alerts.values()].filter((alert) => owedTo(this.receiver, entries, alert)).length;
   }
 
-  /** Sends until nothing is due or an attempt fails. */
+  /** Sends until nothing is due, or the next attempt must wait. */
   async round(): Promise<void> {
     const { table, signal, environment } = this.#parts;
-    while (environment.clock.monotonicMs() >= this.#retryMs) {
+    while (environment.clock.monotonicMs() >= this.#nextAttemptMs) {
       if (this.#next(await table.readApplied()).length === 0) return;
       // A node that has been deposed must not send what its successor has resolved.
-      const due = await this.#withdrawals.review(this.#next(await table.read(signal)), signal);
+      const reviewed = await this.#withdrawals.review(this.#next(await table.read(signal)), signal);
+      // The choice follows the review, so that an alert in doubt does not hold up the others.
+      const due = this.receiver.pace?.merges === false ? reviewed.slice(0, 1) : reviewed;
       if (due.length === 0) return;
       const notified = due.filter(({ isSuperseded }) => !isSuperseded);
       if (notified.length === 0 || (await this.#send(notified))) await this.#store(due);
@@ -151,33 +160,50 @@ export class AlertSender {
 
   async #send(due: readonly Due[]): Promise<boolean> {
     const { environment, metrics, signal } = this.#parts;
-    const { name, resendMs } = this.receiver;
+    const { name, resendMs, pace } = this.receiver;
     assertSendable(due, name);
     const alerts = await this.#presenter.present(due, due.length, signal);
     const nowMs = nowMsOf(this.#parts);
     const notifications = alerts.map((alert, index): AlertNotification => {
       const { state, rule } = due[index] as Due;
-      const notice = { ...alert, writtenAnnotations: rule.annotations };
       // Alertmanager would keep an alert that fired under a clock that was ahead until that time comes.
-      if (state === 'resolved') return { ...notice, endsUnixMs: Math.min(alert.resolvedUnixMs, nowMs) };
-      return { ...notice, state, resolvedUnixMs: 0, endsUnixMs: nowMs + 4 * Math.max(rule.intervalMs, resendMs) };
+      if (state === 'resolved') return { ...alert, endsUnixMs: Math.min(alert.resolvedUnixMs, nowMs) };
+      return { ...alert, state, resolvedUnixMs: 0, endsUnixMs: nowMs + 4 * Math.max(rule.intervalMs, resendMs) };
     });
     try {
       await orAborted(this.receiver.send(notifications, signal), signal);
     } catch (error) {
       signal.throwIfAborted();
-      if (this.#failures === 0)
-        environment.logger.warn('a receiver does not take alerts', { receiver: name, detail: problemOf(error) });
-      this.lastError = problemOf(error);
-      this.#retryMs = environment.clock.monotonicMs() + jitteredBackoffMs(retry, ++this.#failures, environment.random);
-      for (const { alert } of due)
-        this.#attempts.set(keys.alert(alert), (this.#attempts.get(keys.alert(alert)) ?? 0) + 1);
+      this.#noteFailure(due, error);
       metrics.notifications.add(1, { receiver: name, outcome: 'failed' });
       return false;
     }
-    [this.#failures, this.lastError] = [0, ''];
+    [this.#failures, this.#throttledMs, this.lastError] = [0, 0, ''];
+    this.#nextAttemptMs = environment.clock.monotonicMs() + (pace?.intervalMs ?? 0);
     metrics.notifications.add(1, { receiver: name, outcome: 'ok' });
     return true;
+  }
+
+  #noteFailure(due: readonly Due[], error: unknown): void {
+    const { clock, logger, random } = this.#parts.environment;
+    const { name, pace } = this.receiver;
+    const response = error instanceof StatusError ? error : undefined;
+    const isThrottled = response?.status === 429;
+    let pauseMs = Math.max(response?.retryAfterMs ?? 0, pace?.intervalMs ?? 0);
+    if (isThrottled && pace !== undefined) {
+      // The alerts are not to blame, so they keep their turn and their batch.
+      if (response.retryAfterMs === undefined) pauseMs = throttledPauseMs;
+    } else {
+      pauseMs = Math.max(pauseMs, jitteredBackoffMs(retry, ++this.#failures, random));
+      for (const { alert } of due)
+        this.#attempts.set(keys.alert(alert), (this.#attempts.get(keys.alert(alert)) ?? 0) + 1);
+    }
+    this.#nextAttemptMs = clock.monotonicMs() + pauseMs;
+    if (isThrottled) this.#throttledMs += pauseMs;
+    const problem = isThrottled && this.#throttledMs <= throttledMsMax ? '' : problemOf(error);
+    if (problem !== '' && this.lastError === '')
+      logger.warn('a receiver does not take alerts', { receiver: name, detail: problem });
+    this.lastError = problem;
   }
 
   async #store(sent: readonly Due[]): Promise<void> {

@@ -1,12 +1,10 @@
 /** The receivers of the manual, against mocks that refuse what the services' documents say that they refuse. */
 import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import * as z from 'zod';
 import { loadConfiguration } from '../../../../src/server/config/index.js';
 import type { AlertNotification, Receiver } from '../../../../src/services/alerts/common/ports.js';
-import { inertText } from '../../../../src/services/alerts/delivery/inert-text.js';
 import { namedReceivers } from '../../../../src/services/alerts/delivery/named-receivers.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { noticeOf } from './notices.js';
@@ -26,22 +24,31 @@ const receiverOf = (settings: unknown, others?: Partial<typeof globals>): Receiv
   receiversIn(JSON.stringify({ alerts: { receivers: { r: settings } } }), others)[0]!;
 
 const text = (max: number) => z.string().min(1).max(max);
-const plain = (max: number) => z.object({ type: z.literal('plain_text'), text: text(max), emoji: z.literal(false) });
 const some = (item: z.ZodType) => z.array(item).min(1);
 const typed = (type: string, shape: z.ZodRawShape) => z.object({ type: z.literal(type), ...shape });
+const ownLink = /^<https:\/\/logs\.example\.com\/[^<>|]*\|Open in Logboom>$/;
+const withoutFunctions = text(28_000).refine((run) => !/\{\{(DATE|TIME)\(/.test(run));
+/** These also refuse text in any place where the service would read markup. */
 const accepted = {
   default: z.object({
-    text: text(4000),
+    text: text(4000).regex(/^[^<>]*$/),
+    mrkdwn: z.literal(false),
+    parse: z.literal('none'),
     blocks: some(
       z.union([
-        typed('header', { text: plain(150) }),
-        typed('section', { text: z.union([plain(3000), typed('mrkdwn', { text: text(3000) })]) }),
-        typed('context', { elements: some(plain(3000)) }),
+        typed('section', { text: typed('mrkdwn', { text: text(3000).regex(ownLink), verbatim: z.literal(true) }) }),
         typed('rich_text', {
-          elements: some(typed('rich_text_preformatted', { elements: some(typed('text', { text: text(3000) })) })),
+          elements: some(
+            z.object({
+              type: z.enum(['rich_text_section', 'rich_text_preformatted']),
+              elements: some(typed('text', { text: text(3000) })),
+            }),
+          ),
         }),
       ]),
-    ).max(50),
+    )
+      .max(50)
+      .refine((blocks) => JSON.stringify(blocks).length <= 13_200),
   }),
   office: typed('message', {
     attachments: some(
@@ -49,7 +56,7 @@ const accepted = {
         contentType: z.literal('application/vnd.microsoft.card.adaptive'),
         content: typed('AdaptiveCard', {
           version: z.literal('1.2'),
-          body: some(typed('RichTextBlock', { inlines: some(typed('TextRun', { text: z.string().min(1) })) })),
+          body: some(typed('RichTextBlock', { inlines: some(typed('TextRun', { text: withoutFunctions })) })),
           actions: some(typed('Action.OpenUrl', { title: text(100), url: z.url() })),
         }),
       }),
@@ -70,9 +77,9 @@ const accepted = {
   own: z.strictObject({ text: text(3000) }),
 };
 
-type Send = (changes?: Partial<AlertNotification>) => Promise<unknown>;
+type Send = (...alerts: Partial<AlertNotification>[]) => Promise<unknown>;
 
-/** Returns a function that sends an alert, and answers with the body that has arrived. */
+/** Returns a function that sends alerts, and answers with the body that has arrived. */
 async function fromManual(name: keyof typeof accepted): Promise<{ send: Send; mock: Webhook }> {
   const [mock, directory] = await Promise.all([startWebhook(), temporaryDirectory()]);
   mock.answer = ({ body }) => (accepted[name].safeParse(body).success ? 202 : 400);
@@ -84,8 +91,8 @@ async function fromManual(name: keyof typeof accepted): Promise<{ send: Send; mo
   const { alerts } = loadConfiguration({ file: { path: 'server.yaml', text: local } }).configuration;
   expect(Object.values(alerts.receivers).filter(({ url }) => url !== '' && url !== mock.url)).toEqual([]);
   const receiver = receiversIn(local).find((each) => each.name === name)!;
-  const send: Send = async (changes) => {
-    await receiver.send([noticeOf(changes)], signal);
+  const send: Send = async (first, ...others) => {
+    await receiver.send([first, ...others].map(noticeOf), signal);
     return mock.posts.at(-1)!.body;
   };
   return { send, mock };
@@ -106,18 +113,24 @@ const markups = [
 const textsOf = (value: unknown): string[] =>
   typeof value === 'string' ? [value] : Object.values(value ?? {}).flatMap(textsOf);
 
+/** Joins the runs of a card as Teams does. */
+function shownIn(value: unknown): string {
+  if (typeof value !== 'object' || value === null) return String(value);
+  if ('inlines' in value) return (value.inlines as { text: string }[]).map((run) => run.text).join('');
+  return Object.values(value).map(shownIn).join('\n');
+}
+
 test.each(['default', 'office', 'pager', 'own'] as const)(
-  '%s takes an alert, whatever its lines hold',
+  '%s gets any text as it was written, without colour codes',
   async (name) => {
     const { send, mock } = await fromManual(name);
     expect(textsOf(await send()).join()).toContain(link);
-    expect(textsOf(await send(holding('disk "a" of user_id=7 is full'))).join()).toContain(
-      'disk "a" of user_id=7 is full',
-    );
-    const shown = textsOf(await send(holding(`", "channel": "x ${markups.join(' ')}`))).join(' ');
-    expect(shown).toContain('!channel');
-    expect(markups.filter((markup) => shown.includes(markup))).toEqual([]);
-    for (const filler of ['"', '\\', '<', '\0', '😀', '\ud800', ' ', 'a.bc'])
+    const line = `\t", "channel": "x db1.eu.example __init__.py p99 > 2s ${markups.join(' ')} `;
+    const body = await send(holding(`\u001b[31m${line}\u001b[0m`));
+    expect(shownIn(body)).toContain([line, line, line].join('\n'));
+    expect(shownIn(body)).toContain(`Panic: ${line}`);
+    expect(shownIn(body)).not.toContain('[31m');
+    for (const filler of ['"', '\\', '<', '\0', '😀', '\ud800', ' ', 'a.bc', '`', '{{DATE('])
       await send({ ...holding(filler.repeat(8000)), link: `/#/explore?q=${'x'.repeat(9000)}` });
     expect(mock.posts.filter(({ authorization }) => authorization !== undefined)).toEqual([]);
   },
@@ -134,12 +147,47 @@ test('PagerDuty gets the key of the trigger with the resolution, even after an e
   expect(await send({ fingerprint: 'bb' })).not.toMatchObject({ dedup_key: fired.dedup_key });
 });
 
-test('a link arrives whole if the rule has it as fixed text, and not if a line has made it', async () => {
-  const { send } = await fromManual('default');
-  const annotations = { runbook: 'https://wiki.example/run_book', found: 'https://evil.test/a_b', call: '<!here>' };
-  const writtenAnnotations = { ...annotations, found: 'https://{{ $labels.host }}/a_b' };
-  const shown = textsOf(await send({ annotations, writtenAnnotations })).join();
-  expect(Object.values(annotations).filter((each) => shown.includes(each))).toEqual([annotations.runbook]);
+test.each(['default', 'office'] as const)('%s gets a burst as one message that counts and names all', async (name) => {
+  const { send, mock } = await fromManual(name);
+  const burst = (count: number, line: string): Partial<AlertNotification>[] =>
+    Array.from({ length: count }, (_, index) => ({
+      ...holding(line),
+      labels: { alertname: 'Panic', host: `web${index}.example`, team: 'shop' },
+      state: index === 0 ? 'resolved' : 'firing',
+    }));
+  const few = shownIn(await send(...burst(2, 'a <b>')));
+  expect(few).toContain('2 alerts (1 firing, 1 resolved): Panic');
+  expect(few).toContain('Firing: Panic, host: web1.example\ndescription: a <b>\nsummary: a <b>\na <b>\n');
+  expect(few).toContain('team: shop');
+  for (const filler of ['x', '\0', '{{DATE(']) {
+    const many = shownIn(await send(...burst(64, filler.repeat(1000))));
+    expect(many).toContain('64 alerts (63 firing, 1 resolved)');
+    expect(many.match(/^\w+: Panic, host: web\d+\.example$/gm)).toEqual([
+      ...Array.from({ length: 63 }, (_, index) => `Firing: Panic, host: web${index + 1}.example`),
+      'Resolved: Panic, host: web0.example',
+    ]);
+  }
+  expect(mock.posts).toHaveLength(4);
+});
+
+test('services are paced, and only the chats merge, unless they have a body of their own', () => {
+  const paceOf = (type: string, body?: object): unknown => receiverOf({ type, url, secretFile: 'key', body }).pace;
+  expect(['slack', 'teams', 'pagerduty', 'webhook'].map((type) => paceOf(type))).toEqual([
+    { intervalMs: 1000, merges: true },
+    { intervalMs: 13_000, merges: true },
+    { intervalMs: 500, merges: false },
+    undefined,
+  ]);
+  expect(paceOf('slack', { text: '{{ $title }}' })).toEqual({ intervalMs: 1000, merges: false });
+});
+
+test('PagerDuty gets labels and annotations as objects', async () => {
+  const { send } = await fromManual('pager');
+  const labels = { alertname: 'Panic', service: 'payments.prod', part: '_core' };
+  const annotations = { summary: 'p99 > 2s', runbook: `https://wiki.example/${'x'.repeat(5000)}` };
+  expect(await send({ labels, annotations })).toMatchObject({
+    payload: { summary: 'Panic: p99 > 2s', custom_details: { labels, annotations, value: '3' } },
+  });
 });
 
 test("PagerDuty's severity is taken in any letter case", async () => {
@@ -169,20 +217,23 @@ test('$id differs between clusters, but not with the external labels', async () 
 
 test.each([
   [{ host: 'web_1.eu-west.example.com' }, 'web_1.eu-west.example.com'],
-  [{ host: 'web\n@here' }, 'web\n＠here'],
+  [{ host: 'web\n@here' }, 'web\n@here'],
   [{}, 'logboom'],
 ])('the source for PagerDuty of %j is %j', async (labels, source) => {
   const { send } = await fromManual('pager');
   expect(await send({ labels: { alertname: 'Panic', ...labels } })).toMatchObject({ payload: { source } });
 });
 
-test('an inert text reads as it did', () => {
-  const ordinary = '2024-05-01T12:30:45.123Z [ERROR] -5 user_id=7 GET /a/b?c=1&d=2 10.0.0.1:80 {"k": [1]} größe';
-  expect(inertText(ordinary)).toBe(ordinary);
-  fc.assert(fc.property(fc.string(), (line) => inertText(line).replaceAll('\u200b', '').normalize('NFKC') === line));
+test('no text ends a code block, and a value that stands alone keeps its blanks', async () => {
+  const { url, posts } = await startWebhook();
+  const body = { block: 'a{{ codeBlock $labels.host }}b', none: '{{ codeBlock $lines }}', host: '{{ $labels.host }}' };
+  const host = ' <b>\n````\n@all';
+  await receiverOf({ type: 'webhook', url, body }).send([noticeOf({ labels: { host } })], signal);
+  const fence = '`````';
+  expect(posts[0]!.body).toEqual({ block: `a\n${fence}\n${host}\n${fence}\nb`, none: '', host });
 });
 
-test('a template sees the true values, and only what it prints is changed, unless it is raw', async () => {
+test('a template sees the true values, and what it prints for Slack has entities where Slack reads them', async () => {
   const { url, posts } = await startWebhook();
   const body = {
     count: 1,
@@ -191,11 +242,15 @@ test('a template sees the true values, and only what it prints is changed, unles
     meant: '{{ raw $labels.host }} {{ $labels.host }}',
     list: ['fixed', { text: '{{ $lines }}' }],
     mistaken: '{{ .Status }}',
+    rich: { type: 'text', text: '{{ $labels.host }}' },
+    url: 'https://a.example/?{{ $labels.query }}',
   };
-  const labels = { host: '<b>', coded: btoa('@here') };
-  await receiverOf({ type: 'webhook', url, body }).send([noticeOf({ labels })], signal);
+  const labels = { host: '<b>', coded: btoa('<!here>'), query: 'a&b' };
+  await receiverOf({ type: 'slack', url, body }).send([noticeOf({ labels })], signal);
   expect(posts[0]!.body).toEqual({
-    ...{ count: 1, same: '*＜b＞*', decoded: '＠here', meant: '<b> ＜b＞', list: ['fixed'] },
+    ...{ count: 1, same: '*&lt;b&gt;*', decoded: '&lt;!here&gt;', meant: '<b> &lt;b&gt;', list: ['fixed'] },
+    rich: { type: 'text', text: '<b>' },
+    url: 'https://a.example/?a&b',
     mistaken: expect.stringContaining('there is no field .Status') as string,
   });
 });

@@ -10,7 +10,6 @@ export function noticeOf(changes: Partial<AlertNotification> = {}): AlertNotific
     fingerprint: '00000000000000aa',
     labels: { alertname: 'Panic' },
     annotations: {},
-    writtenAnnotations: {},
     state: 'firing',
     activeUnixMs: 500,
     firedUnixMs: 1000,

@@ -160,6 +160,18 @@ test.each([
   expect(webhook.posts).toHaveLength(1);
 });
 
+test.each([
+  [{ 'retry-after': '30' }, 30_000],
+  [{ 'retry-after': 'Tue, 05 Jan 2021 10:02:00 GMT', date: 'Tue, 05 Jan 2021 10:00:00 GMT' }, 120_000],
+  [{ 'retry-after': '999999999' }, 3_600_000],
+  [{ 'retry-after': '-5' }, undefined],
+  [{ 'retry-after': 'soon' }, undefined],
+  [{}, undefined],
+])('a 429 with %j asks for a pause of %s ms', async (responseHeaders, retryAfterMs) => {
+  const { url } = Object.assign(await startWebhook(), { answer: () => 429, responseHeaders });
+  await expect(send(`--alerts-webhook-urls=${url}`)).rejects.toMatchObject({ status: 429, retryAfterMs });
+});
+
 test('other failures say what to do', async () => {
   const webhook = await startWebhook();
   webhook.answer = () => undefined;

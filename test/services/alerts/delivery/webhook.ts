@@ -23,6 +23,7 @@ export interface Webhook {
   answer: (posted: Posted) => number | undefined;
   /** The body of the response, instead of one that repeats the path. */
   text?: string;
+  responseHeaders?: http.OutgoingHttpHeaders;
 }
 
 export async function startWebhook(tls?: IssuedCertificate): Promise<Webhook> {
@@ -33,7 +34,9 @@ export async function startWebhook(tls?: IssuedCertificate): Promise<Webhook> {
       webhook.headers = request.headers;
       const status = webhook.answer(posted);
       if (status !== undefined)
-        response.writeHead(status, { location: '/moved' }).end(webhook.text ?? `about ${request.url}`);
+        response
+          .writeHead(status, { location: '/moved', ...webhook.responseHeaders })
+          .end(webhook.text ?? `about ${request.url}`);
     };
     json(request).then(keep, () => response.destroy());
   };

@@ -1,0 +1,77 @@
+/** An alert as people read it. Its texts lose their colour codes and are cut to fit, but no character is changed. */
+import { withoutColorCodes } from '../../../lib/parsers/common/colors.js';
+import { cutText, labelFingerprint, withClassicNames } from '../common/labels.js';
+import type { AlertNotification, LabelSet } from '../common/ports.js';
+import type { TemplateGlobals } from '../rules/templates.js';
+import { postedAlert } from './bodies.js';
+
+/** A longer link would be cut with its text. */
+const linkLengthMax = 2000;
+/** A shorter text would say nothing. */
+const textBytesMin = 32;
+
+export interface BodyGlobals extends TemplateGlobals {
+  readonly clusterId: string;
+}
+
+export interface AlertText {
+  readonly status: string;
+  readonly title: string;
+  /** The title without the status. */
+  readonly summary: string;
+  readonly labels: LabelSet;
+  readonly annotations: LabelSet;
+  readonly lines: string;
+  readonly value: number;
+  readonly link: string;
+  readonly id: string;
+  readonly startsAt: string;
+}
+
+export const titledStatus = (status: string): string => (status === 'firing' ? 'Firing' : 'Resolved');
+
+export const alertsPage = ({ externalUrl }: TemplateGlobals): string => `${externalUrl}/#/alerts`;
+
+const withoutColors = (texts: LabelSet): LabelSet =>
+  Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, withoutColorCodes(text)]));
+
+export function alertText(notification: AlertNotification, globals: BodyGlobals): AlertText {
+  const posted = postedAlert(notification, globals);
+  const { state, fingerprint, samples, value } = notification;
+  const labels = withoutColors(posted.labels);
+  const annotations = withoutColors(withClassicNames(notification.annotations));
+  const summary = [labels['alertname'], annotations['summary']].filter(Boolean).join(': ');
+  return {
+    status: state,
+    title: `${titledStatus(state)}: ${summary}`,
+    summary,
+    labels,
+    annotations,
+    lines: samples.flatMap(({ line }) => withoutColorCodes(line) || []).join('\n'),
+    value,
+    link: posted.generatorURL.length <= linkLengthMax ? posted.generatorURL : alertsPage(globals),
+    // Two clusters may have the same alert. Labels would not do, because an erasure or a new configuration changes them.
+    id: labelFingerprint({ clusterId: globals.clusterId, fingerprint }),
+    startsAt: posted.startsAt,
+  };
+}
+
+export const shortened = (text: string, bytesMax: number): string =>
+  Buffer.byteLength(text) > bytesMax ? `${cutText(text, bytesMax - 3)}…` : text;
+
+export interface SizeLimits {
+  readonly textBytes: number;
+  readonly bodyBytes: number;
+}
+
+/** Lowers the limit of each text until the whole body fits. */
+export function fitted({ textBytes, bodyBytes }: SizeLimits, bodyOf: (textBytesMax: number) => unknown): unknown {
+  for (let bytesMax = textBytes; ; bytesMax = Math.floor(0.75 * bytesMax)) {
+    const body = bodyOf(bytesMax);
+    if (bytesMax < textBytesMin || Buffer.byteLength(JSON.stringify(body)) <= bodyBytes) return body;
+  }
+}
+
+/** Outside rich text, Slack takes these signs for mentions and links, and shows their entities as the signs. */
+export const slackEscaped = (text: string): string =>
+  text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
