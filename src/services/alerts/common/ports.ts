@@ -35,6 +35,8 @@ export interface AlertNotification extends Alert {
    * sent again.
    */
   readonly endsUnixMs: number;
+  /** The rule's annotations as they were written, before their templates were filled in. */
+  readonly writtenAnnotations: LabelSet;
 }
 
 /** How the engine keeps to the rate limit of a service. */

@@ -7,6 +7,8 @@ import { postedAlert } from './bodies.js';
 
 /** A longer link would be cut with its text. */
 const linkLengthMax = 2000;
+/** This allows no template, and none of the signs that mention somebody. */
+const plainLink = /^https?:\/\/[\w.:/?#%&=+,~-]+$/;
 /** A shorter text would say nothing. */
 const textBytesMin = 32;
 
@@ -24,6 +26,8 @@ export interface AlertText {
   readonly lines: string;
   readonly value: number;
   readonly link: string;
+  /** The links that the rule's author has written out, such as a runbook's. No log line can reach them. */
+  readonly writtenLinks: readonly string[];
   readonly id: string;
   readonly startsAt: string;
 }
@@ -50,6 +54,7 @@ export function alertText(notification: AlertNotification, globals: BodyGlobals)
     lines: samples.flatMap(({ line }) => withoutColorCodes(line) || []).join('\n'),
     value,
     link: posted.generatorURL.length <= linkLengthMax ? posted.generatorURL : alertsPage(globals),
+    writtenLinks: Object.values(notification.writtenAnnotations).filter((text) => plainLink.test(text)),
     // Two clusters may have the same alert. Labels would not do, because an erasure or a new configuration changes them.
     id: labelFingerprint({ clusterId: globals.clusterId, fingerprint }),
     startsAt: posted.startsAt,
@@ -71,7 +76,3 @@ export function fitted({ textBytes, bodyBytes }: SizeLimits, bodyOf: (textBytesM
     if (bytesMax < textBytesMin || Buffer.byteLength(JSON.stringify(body)) <= bodyBytes) return body;
   }
 }
-
-/** Outside rich text, Slack takes these signs for mentions and links, and shows their entities as the signs. */
-export const slackEscaped = (text: string): string =>
-  text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');

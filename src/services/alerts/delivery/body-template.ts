@@ -4,7 +4,8 @@
  */
 import { Budget, fixed, TemplateError, type TemplateValue } from '../../query/pipeline/templates/index.js';
 import { compileWith, failureText, type TemplateGlobals } from '../rules/templates.js';
-import { fitted, shortened, slackEscaped, type AlertText } from './alert-text.js';
+import { fitted, shortened, type AlertText } from './alert-text.js';
+import { inertText } from './inert-text.js';
 
 /** Slack takes texts of 3,000 characters. Teams takes 28 KB, and PagerDuty 512 KB. */
 const limits = { textBytes: 3000, bodyBytes: 24_000 };
@@ -21,6 +22,7 @@ type Values = Readonly<Record<(typeof variables)[number], TemplateValue>>;
 
 interface Filling {
   readonly values: Values;
+  readonly links: readonly string[];
   readonly bytesMax: number;
   /** What the templates have given so far. */
   readonly texts: string[];
@@ -30,17 +32,20 @@ type Part = (filling: Filling) => unknown;
 
 export type BodyTemplate = (alert: AlertText, globals: TemplateGlobals, secret: string) => unknown;
 
+/** Returns whether the service reads no markup, mention or link in the fields of an element of this type. */
+const isPlainText = (service: string, type: unknown): boolean =>
+  service === 'pagerduty' || (service === 'slack' && type === 'text') || (service === 'teams' && type === 'TextRun');
+
 /** @param refuse is told the place and the problem of a template that does not compile */
 export function compileBody(
   body: unknown,
-  isForSlack: boolean,
+  service: string,
   refuse: (place: string, problem: string) => never,
 ): BodyTemplate {
   const compile = (node: unknown, place: string, bytesMax: number, ownerType?: unknown): Part => {
     if (typeof node === 'string' && node.includes('{{')) {
-      // Slack reads no entities in an element of rich text, or in a URL.
-      const hasEntities = isForSlack && ownerType !== 'text' && !/(url|link)$/.test(place);
-      return compileText(node, bytesMax, hasEntities ? slackEscaped : String, (problem) => refuse(place, problem));
+      const escaped = isPlainText(service, ownerType) ? String : inertText;
+      return compileText(node, bytesMax, escaped, (problem) => refuse(place, problem));
     }
     if (typeof node !== 'object' || node === null) return () => node;
     const type = 'type' in node ? node.type : undefined;
@@ -54,7 +59,7 @@ export function compileBody(
   const whole = compile(body, 'body', limits.textBytes);
   return (alert, globals, secret) => {
     const values = valuesOf(alert, globals, secret);
-    return fitted(limits, (bytesMax) => whole({ values, bytesMax, texts: [] }));
+    return fitted(limits, (bytesMax) => whole({ values, links: alert.writtenLinks, bytesMax, texts: [] }));
   };
 }
 
@@ -64,12 +69,6 @@ function unlessEmpty(part: Part, filling: Filling): unknown[] {
   const item = part(filling);
   const own = filling.texts.slice(before);
   return own.length > 0 && own.every((text) => text === '') ? [] : [item];
-}
-
-/** Markdown has no mentions or links in a code block, and only a fence that is as long as its first one ends it. */
-function codeBlock(text: string): string {
-  const fence = '`'.repeat(Math.max(2, ...(text.match(/`+/g) ?? []).map(({ length }) => length)) + 1);
-  return text === '' ? '' : `\n${fence}\n${text}\n${fence}\n`;
 }
 
 function compileText(
@@ -83,16 +82,17 @@ function compileText(
   let printed = '';
   const fill = compileWith(source, {
     variables,
-    functions: { raw: fixed(['text'], (text) => (raw = text)), codeBlock: fixed(['text'], codeBlock) },
+    functions: { raw: fixed(['text'], (text) => (raw = text)) },
     escape(text) {
-      printed = text === raw || own.includes(text) ? text : escaped(text);
+      // Nothing beyond the limit is sent, and this bounds the work.
+      printed = text === raw || own.includes(text) ? text : escaped(text.slice(0, limits.textBytes + 1));
       raw = undefined;
       return printed;
     },
   });
   if (typeof fill === 'string') return refuse(fill);
-  return ({ values, bytesMax, texts }) => {
-    own = ownVariables.map((name) => values[name]);
+  return ({ values, links, bytesMax, texts }) => {
+    own = [...ownVariables.map((name) => values[name]), ...links];
     let text: string;
     try {
       const slots = variables.map((name) => values[name]);

@@ -28,7 +28,7 @@ export function namedReceivers(settings: Configuration['alerts'], globals: () =>
     const refuse = (path: string, problem: string): never => {
       throw new LogboomError('CONFIGURATION_INVALID', `${place}.${path}: ${problem}`, { facts: { problems: 1 } });
     };
-    const template = body === undefined ? undefined : compileBody(body, type === 'slack', refuse);
+    const template = body === undefined ? undefined : compileBody(body, type, refuse);
     // A secret that is in the body does not go into a header too.
     const hasSecretInBody =
       secretFile !== '' && (body ? JSON.stringify(body).includes('$secret') : type === 'pagerduty');

@@ -1,6 +1,6 @@
 /** The bodies for Slack, Teams and PagerDuty. Text goes only where the service reads no markup, mention or link in it. */
 import type { LabelSet } from '../common/ports.js';
-import { fitted, shortened, slackEscaped, titledStatus, type AlertText } from './alert-text.js';
+import { fitted, shortened, titledStatus, type AlertText } from './alert-text.js';
 
 /** One message in a chat, about one alert or several. */
 interface ChatMessage {
@@ -48,6 +48,10 @@ export function chatMessage(alerts: readonly AlertText[], overview: string): Cha
     link: overview,
   };
 }
+
+/** Outside rich text, Slack takes these signs for mentions and links, and shows their entities as the signs. */
+const slackEscaped = (text: string): string =>
+  text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 
 /** The message of an incoming webhook, in Block Kit. Rich text is literal, while even `plain_text` has entities. */
 export function slackBody({ title, annotations, preformatted, labels, link }: ChatMessage): unknown {

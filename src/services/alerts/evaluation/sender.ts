@@ -166,9 +166,10 @@ export class AlertSender {
     const nowMs = nowMsOf(this.#parts);
     const notifications = alerts.map((alert, index): AlertNotification => {
       const { state, rule } = due[index] as Due;
+      const notice = { ...alert, writtenAnnotations: rule.annotations };
       // Alertmanager would keep an alert that fired under a clock that was ahead until that time comes.
-      if (state === 'resolved') return { ...alert, endsUnixMs: Math.min(alert.resolvedUnixMs, nowMs) };
-      return { ...alert, state, resolvedUnixMs: 0, endsUnixMs: nowMs + 4 * Math.max(rule.intervalMs, resendMs) };
+      if (state === 'resolved') return { ...notice, endsUnixMs: Math.min(alert.resolvedUnixMs, nowMs) };
+      return { ...notice, state, resolvedUnixMs: 0, endsUnixMs: nowMs + 4 * Math.max(rule.intervalMs, resendMs) };
     });
     try {
       await orAborted(this.receiver.send(notifications, signal), signal);

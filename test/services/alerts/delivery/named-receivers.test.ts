@@ -1,10 +1,12 @@
 /** The receivers of the manual, against mocks that refuse what the services' documents say that they refuse. */
 import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import * as z from 'zod';
 import { loadConfiguration } from '../../../../src/server/config/index.js';
 import type { AlertNotification, Receiver } from '../../../../src/services/alerts/common/ports.js';
+import { inertText } from '../../../../src/services/alerts/delivery/inert-text.js';
 import { namedReceivers } from '../../../../src/services/alerts/delivery/named-receivers.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { noticeOf } from './notices.js';
@@ -120,7 +122,7 @@ function shownIn(value: unknown): string {
   return Object.values(value).map(shownIn).join('\n');
 }
 
-test.each(['default', 'office', 'pager', 'own'] as const)(
+test.each(['default', 'office', 'pager'] as const)(
   '%s gets any text as it was written, without colour codes',
   async (name) => {
     const { send, mock } = await fromManual(name);
@@ -224,16 +226,43 @@ test.each([
   expect(await send({ labels: { alertname: 'Panic', ...labels } })).toMatchObject({ payload: { source } });
 });
 
-test('no text ends a code block, and a value that stands alone keeps its blanks', async () => {
+test.each([
+  ['slack', 'text'],
+  ['teams', 'TextRun'],
+  ['pagerduty', undefined],
+])('an own body for %s has the text as written where that service reads no markup', async (type, element) => {
   const { url, posts } = await startWebhook();
-  const body = { block: 'a{{ codeBlock $labels.host }}b', none: '{{ codeBlock $lines }}', host: '{{ $labels.host }}' };
-  const host = ' <b>\n````\n@all';
-  await receiverOf({ type: 'webhook', url, body }).send([noticeOf({ labels: { host } })], signal);
-  const fence = '`````';
-  expect(posts[0]!.body).toEqual({ block: `a\n${fence}\n${host}\n${fence}\nb`, none: '', host });
+  const secretFile = path.join(await temporaryDirectory(), 'key');
+  await writeFile(secretFile, 'key');
+  const host = ' <b> db1.eu.example\n@all';
+  const body = { type: element, text: '{{ $labels.host }}' };
+  await receiverOf({ type, url, secretFile, body }).send([noticeOf({ labels: { host } })], signal);
+  expect(posts[0]!.body).toEqual({ type: element, text: host });
 });
 
-test('a template sees the true values, and what it prints for Slack has entities where Slack reads them', async () => {
+test('elsewhere in an own body a line has no markup, and a link is whole only if the rule has it as fixed text', async () => {
+  const { send } = await fromManual('own');
+  const shown = textsOf(await send(holding(`", "channel": "x ${markups.join(' ')}`))).join(' ');
+  expect(shown).toContain('!channel');
+  expect(markups.filter((markup) => shown.includes(markup))).toEqual([]);
+  for (const filler of ['"', '\\', '<', '\0', '😀', '\ud800', ' ', 'a.bc']) await send(holding(filler.repeat(8000)));
+
+  const { url, posts } = await startWebhook();
+  const annotations = { runbook: 'https://wiki.example/run_book', found: 'https://evil.test/a_b', call: '<!here>' };
+  const writtenAnnotations = { ...annotations, found: 'https://{{ $labels.host }}/a_b' };
+  const body = { text: '{{ range $annotations }}{{ . }} {{ end }}' };
+  await receiverOf({ type: 'slack', url, body }).send([noticeOf({ annotations, writtenAnnotations })], signal);
+  const text = textsOf(posts[0]!.body).join();
+  expect(Object.values(annotations).filter((each) => text.includes(each))).toEqual([annotations.runbook]);
+});
+
+test('an inert text reads as it did', () => {
+  const ordinary = '2024-05-01T12:30:45.123Z [ERROR] -5 user_id=7 GET /a/b?c=1&d=2 10.0.0.1:80 {"k": [1]} größe';
+  expect(inertText(ordinary)).toBe(ordinary);
+  fc.assert(fc.property(fc.string(), (line) => inertText(line).replaceAll('\u200b', '').normalize('NFKC') === line));
+});
+
+test('a template sees the true values, and only what it prints is changed, unless it is raw', async () => {
   const { url, posts } = await startWebhook();
   const body = {
     count: 1,
@@ -242,15 +271,11 @@ test('a template sees the true values, and what it prints for Slack has entities
     meant: '{{ raw $labels.host }} {{ $labels.host }}',
     list: ['fixed', { text: '{{ $lines }}' }],
     mistaken: '{{ .Status }}',
-    rich: { type: 'text', text: '{{ $labels.host }}' },
-    url: 'https://a.example/?{{ $labels.query }}',
   };
-  const labels = { host: '<b>', coded: btoa('<!here>'), query: 'a&b' };
-  await receiverOf({ type: 'slack', url, body }).send([noticeOf({ labels })], signal);
+  const labels = { host: '<b>', coded: btoa('@here') };
+  await receiverOf({ type: 'webhook', url, body }).send([noticeOf({ labels })], signal);
   expect(posts[0]!.body).toEqual({
-    ...{ count: 1, same: '*&lt;b&gt;*', decoded: '&lt;!here&gt;', meant: '<b> &lt;b&gt;', list: ['fixed'] },
-    rich: { type: 'text', text: '<b>' },
-    url: 'https://a.example/?a&b',
+    ...{ count: 1, same: '*＜b＞*', decoded: '＠here', meant: '<b> ＜b＞', list: ['fixed'] },
     mistaken: expect.stringContaining('there is no field .Status') as string,
   });
 });

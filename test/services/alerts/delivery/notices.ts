@@ -10,6 +10,7 @@ export function noticeOf(changes: Partial<AlertNotification> = {}): AlertNotific
     fingerprint: '00000000000000aa',
     labels: { alertname: 'Panic' },
     annotations: {},
+    writtenAnnotations: {},
     state: 'firing',
     activeUnixMs: 500,
     firedUnixMs: 1000,
