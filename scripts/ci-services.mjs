@@ -75,6 +75,7 @@ const services = new Map([
   ['kafkapython', kafka.kafkaPython],
   ['kafkatools', kafka.tools],
   ['kafkaconnect', kafka.connect],
+  ['debezium', kafka.debezium],
   ['flink', kafka.flink],
   ['pyspark', kafka.pyspark],
   ['sparkkafka', kafka.sparkConnector],

@@ -125,9 +125,19 @@ export const parts = {
   },
   kafka: {
     about:
-      "four Kafka clients produce and consume in groups while nodes are killed; franz-go's own tests; Kafka's tools, Connect and MirrorMaker",
+      "four Kafka clients produce and consume in groups while nodes are killed; franz-go's own tests; Kafka's tools, Connect, Debezium and MirrorMaker",
     lane: 'rest',
-    services: ['kcat', 'confluent', 'kafkajava', 'franzgo', 'franztests', 'kafkatools', 'kafkaconnect'],
+    services: [
+      'kcat',
+      'confluent',
+      'kafkajava',
+      'franzgo',
+      'franztests',
+      'kafkatools',
+      'kafkaconnect',
+      'debezium',
+      'postgresql',
+    ],
     commands: [`${fullRounds} --project kafka --maxWorkers 1`],
   },
   engines: {

@@ -51,6 +51,7 @@ export const kafkaPython = service(
 );
 export const tools = service('kafka-tools', mavenLibraries, path.join(drivers, 'tools/pom.xml'));
 export const connect = service('Kafka Connect', mavenLibraries, path.join(drivers, 'connect/pom.xml'));
+export const debezium = service('Debezium', mavenLibraries, path.join(drivers, 'connect/debezium/pom.xml'));
 export const flink = service('Flink', mavenLibraries, path.join(examples, 'flink/pom.xml'));
 export const pyspark = service('pyspark', pythonEnvironment, path.join(examples, 'spark/requirements.txt'));
 export const sparkConnector = service('spark-sql-kafka', mavenLibraries, path.join(drivers, 'spark/pom.xml'));
