@@ -19,6 +19,10 @@ test('fills the past once, and then keeps lines coming until it is interrupted',
   const { text } = await served.run(['query', query]);
   for (const service of ['catalog', 'checkout', 'inventory', 'payments']) expect(text).toContain(service);
 
+  const { alerts, views } = served.client;
+  const { view } = await views.get('dashboard', 'Demo shop');
+  await views.apply([{ ...view, description: 'mine' }]);
+
   const interrupt = new AbortController();
   let printed = '';
   const second = served.run(['demo', '--history=5m'], {
@@ -31,6 +35,10 @@ test('fills the past once, and then keeps lines coming until it is interrupted',
   await expect.poll(recordCount).toBeGreaterThan(filled);
   interrupt.abort();
   expect((await second).code).toBe(0);
+
+  expect((await views.list()).map((status) => status.view.description)).toEqual(['mine']);
+  const rules = (await alerts.rules()).groups.flatMap((group) => group.rules);
+  expect(rules).toMatchObject([{ rule: { alert: 'DemoPaymentsFailing' }, silences: [{ fingerprint: '' }] }]);
 });
 
 test('the lines of a second lie within it, in order, and an outage shows as errors', () => {

@@ -15,6 +15,9 @@ const orders = Array.from({ length: 1200 }, (_, n) => ({
   host: `web-${n % 3}`,
   msg: n % 10 === 0 ? `level=error order=${n} status=502 msg="Payment Timeout"` : `level=info order=${n} status=201`,
 }));
+/** A row of the list has the message first, and an opened record has a line for each pair. */
+const listed = orders.map(({ msg }) => msg.replace(/(.*) msg="(.*)"/, '$2 $1'));
+const openedOf = (n: number): string => orders[n]!.msg.replaceAll(/ (?=\w+=)/g, '\n');
 const ofOrders = 'topic=orders&from=2026-01-31T12:00:00Z&to=2026-01-31T12:20:00Z';
 const explore = (parameters: string): string => `${node.url}/#/explore?${parameters}`;
 const levelsOf = (page: Page): Promise<string[]> =>
@@ -52,9 +55,9 @@ describe('with records', () => {
     await expectTotal(page, '1,200 records');
     await searchFor(page, '"payment timeout" "order=11" -"order=110"');
     await expectTotal(page, '9 records');
-    expect(await rowsOf(page).first().locator('mark').allTextContents()).toEqual(['order=11', 'Payment Timeout']);
+    expect(await rowsOf(page).first().locator('mark').allTextContents()).toEqual(['Payment Timeout', 'order=11']);
     await searchFor(page, '{host="web-1"} | logfmt | order < 8');
-    await expect.poll(() => linesOf(page)).toEqual([7, 4, 1].map((n) => orders[n]!.msg));
+    await expect.poll(() => linesOf(page)).toEqual([7, 4, 1].map((n) => listed[n]));
     await searchFor(page, '{} | logfmt | ');
     await page
       .getByRole('alert')
@@ -78,14 +81,7 @@ describe('with records', () => {
     await page.mouse.down();
     await page.mouse.move(barAt(13), y + 20);
     await page.mouse.up();
-    await expect
-      .poll(() => linesOf(page))
-      .toEqual(
-        orders
-          .slice(60, 80)
-          .map(({ msg }) => msg)
-          .reverse(),
-      );
+    await expect.poll(() => linesOf(page)).toEqual(listed.slice(60, 80).reverse());
     await page.goBack();
     await expectTotal(page, '303 records');
 
@@ -114,25 +110,37 @@ describe('with records', () => {
     await button(page, 'Show context').click();
 
     const other = await open(page.url());
-    await expect.poll(async () => (await linesOf(other))[0]).toBe(orders[10]!.msg);
+    await expect.poll(async () => (await linesOf(other))[0]).toBe(listed[10]);
     expect(await other.locator('.chip').allTextContents()).toEqual(['host = web-1', 'status ≠ 201', 'level = error']);
-    expect(await other.locator('.whole-line').textContent()).toBe(orders[40]!.msg);
-    const ofSource = orders.filter(({ host }) => host === 'web-1').map(({ msg }) => msg);
+    expect(await other.locator('.whole-line').textContent()).toBe(openedOf(40));
+    const ofSource = listed.filter((_, n) => orders[n]!.host === 'web-1');
     await expect.poll(() => other.locator('.context .line').allTextContents()).toEqual(ofSource.slice(0, 14 + 25));
-    expect(await other.locator('.context [aria-current] .line').textContent()).toBe(orders[40]!.msg);
+    expect(await other.locator('.context [aria-current] .line').textContent()).toBe(listed[40]);
     await screenshot(other, 'explore-context');
     await button(other, 'Show later lines').click();
     await expect.poll(() => other.locator('.context .line').count()).toBe(14 + 75);
   });
 
   test('a field is found as an attribute, in JSON and in logfmt', async () => {
-    const lines = ['{"trace":{"id":"t1"}}', 'msg="a b" trace.id=t1', 'plain'];
+    const lines = ['{"trace":{"id":"t1"},"tags":["gift"]}', 'msg="a b" trace.id=t1', 'plain'];
     await node.call('/v1/topics/mixed/records', [lines[0], 'trace_id=t2', lines[1]].join('\n'));
-    await node.call('/v1/topics/mixed/records?message_field=msg', { msg: lines[2], trace_id: 't1' });
+    await node.call('/v1/topics/mixed/records?message_field=msg', {
+      msg: lines[2],
+      trace_id: 't1',
+      '@version': 1,
+      tags: ['gift', 'express'],
+    });
     const page = await open(explore('topic=mixed&order=oldest'));
     await rowsOf(page).first().click();
-    await button(page, 'Only this trace_id').click();
-    await expect.poll(() => linesOf(page)).toEqual(lines);
+    await button(page, 'Only this trace.id').click();
+    await expect.poll(() => linesOf(page)).toEqual([lines[0], 'a b trace.id=t1', 'plain']);
+
+    await rowsOf(page).last().click();
+    await button(page, 'Only this @version').waitFor();
+    await button(page.getByRole('region', { name: 'tags' }), 'tags').click();
+    await button(page, 'gift 2').waitFor();
+    await button(page, 'Only this tags').last().click();
+    await expect.poll(() => linesOf(page)).toEqual(['plain']);
   });
 
   test('a link shows a record that is not loaded', async () => {
@@ -144,7 +152,7 @@ describe('with records', () => {
     const page = await open(explore(ofOrders));
     await rowsOf(page).first().waitFor();
     for (const key of ['j', 'j', 'Enter', 'ArrowDown']) await page.keyboard.press(key);
-    await expect.poll(() => page.locator('.whole-line').textContent()).toBe(orders[1197]!.msg);
+    await expect.poll(() => page.locator('.whole-line').textContent()).toBe(openedOf(1197));
     await page.keyboard.press('Escape');
     await page.locator('.details').waitFor({ state: 'detached' });
     await expect
@@ -152,18 +160,18 @@ describe('with records', () => {
         await page.keyboard.press('End');
         return (await linesOf(page)).at(-1);
       })
-      .toBe(orders[0]!.msg);
+      .toBe(listed[0]);
     expect(await loadedOf(page)).toBe(1200);
     await page.keyboard.press('/');
     await page.keyboard.type('order=77* 502\n');
-    await expect.poll(() => linesOf(page)).toEqual([orders[770]!.msg]);
+    await expect.poll(() => linesOf(page)).toEqual([listed[770]]);
     await page.keyboard.press('Escape');
     await page.keyboard.press('?');
     await page.getByRole('dialog', { name: 'Keyboard shortcuts' }).waitFor();
   });
 
   test('downloads all hits, oldest first', async () => {
-    const page = await open(explore(ofOrders));
+    const page = await open(explore(`${ofOrders}&column=status`));
     await button(page, 'Download').click();
     expect(String(await downloadBy(page, button(page, 'Text')))).toBe(orders.map(({ msg }) => `${msg}\n`).join(''));
     const lines = String(await downloadBy(page, button(page, 'JSON Lines')))
@@ -171,6 +179,12 @@ describe('with records', () => {
       .split('\n');
     expect(lines).toHaveLength(1200);
     expect(JSON.parse(lines[1]!)).toMatchObject({ line: orders[1]!.msg, labels: { host: 'web-1' } });
+    const rows = String(await downloadBy(page, button(page, 'CSV'))).split('\r\n');
+    expect([rows.length, rows[0], rows[2]]).toEqual([
+      1202,
+      'time,level,source,status,line',
+      `2026-01-31T12:00:01.000000000Z,info,web-1,201,${orders[1]!.msg}`,
+    ]);
   });
 
   test('SQL gives a table and a chart, and says when there are more rows', async () => {
@@ -223,7 +237,9 @@ describe('with records', () => {
     await button(page, 'Light theme').tap();
     await page.reload();
     await rowsOf(page).first().tap();
-    expect(await page.locator('.whole-line').textContent()).toBe(orders[1199]!.msg);
+    expect(await page.locator('.whole-line').textContent()).toBe(openedOf(1199));
+    await button(page, 'Raw').tap();
+    await expect.poll(() => page.locator('.whole-line').textContent()).toBe(orders[1199]!.msg);
     expect(await background()).toBe('rgb(246, 247, 249)');
   });
 

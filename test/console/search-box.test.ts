@@ -115,7 +115,7 @@ test('a field becomes a column, top values and a graph, and a trace id leads to 
     .toBe('2026-01-31 12:00:40.000mean40 ms95th percentile40 msmax40 ms');
 
   await screenshot(page, 'search-graph');
-  await button(page, 'user_name').press('Enter');
+  await button(page, 'user.name').press('Enter');
   await press(page, 'Tab', 'Enter');
   await expect.poll(() => page.locator('.top-values li').allTextContents()).toEqual(['ann583.3%', `${markup}116.7%`]);
   expect(await page.locator('main img').count()).toBe(0);

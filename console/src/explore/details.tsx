@@ -1,10 +1,10 @@
 /** One record: its line, labels and fields; and the lines around it in its source. */
 import type { JSX } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { formatCount, formatTime } from '../lib/format.js';
+import { formatTime } from '../lib/format.js';
 import { useKeys } from '../lib/keys.js';
 import { useLoad } from '../lib/use-load.js';
-import { Button, CopyButton, Dialog } from '../ui/controls.js';
+import { Button, Dialog } from '../ui/controls.js';
 import { Badge } from '../ui/layout.js';
 import { Await, Empty, ErrorNotice, Notice, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
@@ -15,19 +15,22 @@ import { HitCells, needsDate } from './hit-list.js';
 import {
   labelsOf,
   levelOf,
-  lineOf,
   placeOf,
   shownFieldsOf,
   shownLabelsOf,
-  shownLineOf,
   timeMsOf,
+  withKeys,
   type FieldValue,
   type Hit,
 } from './hits.js';
-import { loadContext, type Context } from './queries.js';
+import { RowLine, WholeLine } from './lines/line.js';
+import { itemsOf } from './lines/pairs.js';
+import { isArrayName, sentName } from './logql.js';
+import { loadContext, loadStoredPairs, type Context } from './queries.js';
 import { adjust, toggleFilter, type View } from './view.js';
 
-const lineLengthAtFirst = 10_000;
+/** An array with more items takes one row, and not one for each. */
+const itemRowsMax = 10;
 const contextStep = 50;
 const contextMax = 1000;
 
@@ -80,10 +83,9 @@ function Fetched({ view, mark }: Omit<DetailsProps, 'hit'>): JSX.Element {
 }
 
 function Body({ view, hit, mark }: DetailsProps & { readonly hit: Hit }): JSX.Element {
-  const [lengthMax, setLengthMax] = useState(lineLengthAtFirst);
-  const line = useMemo(() => lineOf(hit), [hit]);
-  const shownLine = useMemo(() => shownLineOf(hit), [hit]);
   const fields = useMemo(() => shownFieldsOf(hit), [hit]);
+  // If the record cannot be read, its labels and attributes keep the names of LogQL.
+  const stored = useLoad((signal) => loadStoredPairs(hit, signal), [placeOf(hit)], { retries: false }).data ?? [];
   const traceId = traceIdOf([...fields, ...labelsOf(hit)]);
   const level = levelOf(hit);
   const tone = ['fatal', 'critical', 'error'].includes(level) ? 'bad' : level === 'warn' ? 'warn' : 'neutral';
@@ -103,23 +105,13 @@ function Body({ view, hit, mark }: DetailsProps & { readonly hit: Hit }): JSX.El
           {placeOf(hit)}
         </code>
       </div>
-      <div class="code-block">
-        <pre class="whole-line" tabIndex={0}>
-          <Text value={shownLine} max={lengthMax} mark={mark} />
-        </pre>
-        <CopyButton text={line} label="Copy the line" />
-      </div>
-      {shownLine.length > lengthMax && (
-        <Button small onClick={() => setLengthMax(Infinity)}>
-          Show all {formatCount(shownLine.length)} characters
-        </Button>
-      )}
+      <WholeLine hit={hit} mark={mark} />
       {hit.line === undefined && (
         <Notice tone="info">Some bytes of this line are not UTF-8. A download preserves them.</Notice>
       )}
       {traceId !== undefined && <TraceLinks view={view} id={traceId} timeMs={timeMsOf(hit)} />}
-      <Values title="Labels" view={view} values={shownLabelsOf(hit)} />
-      {fields.length > 0 && <Values title="Fields" view={view} values={fields} />}
+      <Values title="Labels" view={view} values={withKeys(shownLabelsOf(hit), stored)} />
+      {fields.length > 0 && <Values title="Fields" view={view} values={withKeys(fields, stored)} />}
     </>
   );
 }
@@ -131,27 +123,36 @@ interface ValuesProps {
 }
 
 function Values({ title, view, values }: ValuesProps): JSX.Element {
+  const rows = values.flatMap(({ key, ...field }) => {
+    const items = isArrayName(field.name) ? itemsOf(field.value) : [];
+    const shown = items.length > 0 && items.length <= itemRowsMax ? items : [field.value];
+    return shown.map((value) => ({
+      field: { ...field, value },
+      name: key ?? sentName(field.name),
+      whole: field.value,
+    }));
+  });
   return (
     <section>
       <h3>{title}</h3>
       <dl class="values">
-        {values.map((field) => (
-          <div key={field.name}>
+        {rows.map(({ field, name, whole }, at) => (
+          <div key={at}>
             <dt>
-              <Text value={field.name} max={100} />
+              <Text value={name} max={100} />
             </dt>
             <dd class="mono">
               <Text value={field.value} />
             </dd>
             <dd class="actions">
-              <FieldTools view={view} name={field.name} values={[field.value]} />
+              <FieldTools view={view} name={field.name} title={name} values={[whole]} />
               {[false, true].map((isExcluded) => (
                 <Button
                   key={isExcluded}
                   kind="quiet"
                   small
                   icon={isExcluded ? 'minus' : 'plus'}
-                  label={`${isExcluded ? 'Exclude' : 'Only'} this ${field.name}`}
+                  label={`${isExcluded ? 'Exclude' : 'Only'} this ${name}`}
                   onClick={() => toggleFilter(view, { ...field, isExcluded })}
                 />
               ))}
@@ -211,9 +212,7 @@ function ContextLines({ place, mark }: { readonly place: string; readonly mark: 
         {hits.map((hit, index) => (
           <div key={hit.seq} ref={index === at ? current : null} class="hit" aria-current={index === at || undefined}>
             <HitCells hit={hit} hasDate={hasDate} />
-            <span class="line">
-              <Text value={shownLineOf(hit, 2000).replace(/\r$/, '')} mark={mark} />
-            </span>
+            <RowLine hit={hit} mark={mark} wraps />
           </div>
         ))}
         {edge(hits.length - 1 - at, after, 'later', [before, moreThan(after)])}

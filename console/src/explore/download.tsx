@@ -5,6 +5,8 @@ import { asApiError, type ApiError } from '../lib/api.js';
 import { counted, formatBytes, formatShare, formatTime } from '../lib/format.js';
 import { Button, Dialog } from '../ui/controls.js';
 import { ErrorNotice, Notice, Spinner } from '../ui/states.js';
+import { csvHeadOf, csvRowOf } from './csv.js';
+import { widthSampleSize } from './fields/columns.js';
 import { bytesOf, type Hit } from './hits.js';
 import { loadHitsPage, type Run } from './queries.js';
 
@@ -12,8 +14,9 @@ import { loadHitsPage, type Run } from './queries.js';
 export const fileBytesMax = 512 * 1024 * 1024;
 
 const formats = {
-  log: (hit: Hit): BlobPart => hit.line ?? bytesOf(hit.line_base64 ?? ''),
-  jsonl: (hit: Hit): BlobPart => JSON.stringify(hit),
+  log: (hit: Hit): BlobPart[] => [hit.line ?? bytesOf(hit.line_base64 ?? ''), '\n'],
+  jsonl: (hit: Hit): BlobPart[] => [JSON.stringify(hit), '\n'],
+  csv: (hit: Hit, columns: readonly string[]): BlobPart[] => [csvRowOf(hit, columns)],
 };
 type Format = keyof typeof formats;
 
@@ -43,20 +46,23 @@ async function download(
 ): Promise<void> {
   const view = { ...run.view, isOldestFirst: true };
   const nowMs = view.live === 'off' ? run.nowMs : Date.now();
-  const parts: Blob[] = [];
+  const parts: BlobPart[] = [];
+  const sample: Hit[] = [];
   let [records, bytes, gaps, pageToken] = [0, 0, 0, ''];
   try {
     tell({ records, bytes });
     do {
       const page = await loadHitsPage({ view, nowMs }, { limit: 10_000, pageToken }, signal);
-      const part = new Blob(page.hits.flatMap((hit) => [formats[format](hit), '\n']));
+      const part = new Blob(page.hits.flatMap((hit) => formats[format](hit, view.columns)));
       parts.push(part);
+      sample.push(...page.hits.slice(0, widthSampleSize - sample.length));
       records += page.hits.length;
       bytes += part.size;
       gaps += page.gaps.length;
       pageToken = page.next_page_token;
       tell({ records, bytes, share: page.searched?.share });
     } while (pageToken !== '' && bytes < fileBytesMax);
+    if (format === 'csv') parts.unshift(csvHeadOf(view.columns, sample));
     const end = pageToken !== '' ? 'limit' : gaps > 0 ? 'gaps' : 'all';
     save(parts, `${view.topic || 'logs'}${end === 'all' ? '' : '-incomplete'}`, format);
     tell({ records, bytes, end });
@@ -79,7 +85,7 @@ export function Download({ run, onClose }: { readonly run: Run; readonly onClose
     <Dialog title="Download" onClose={onClose}>
       <p class="muted">
         All records of this search, oldest first, up to {formatBytes(fileBytesMax)}. JSON Lines also has their times,
-        labels and attributes.
+        labels and attributes. CSV has the columns of the list.
       </p>
       <div class="row">
         <Button kind="primary" icon="download" onClick={() => setJob({ format: 'log' })}>
@@ -87,6 +93,9 @@ export function Download({ run, onClose }: { readonly run: Run; readonly onClose
         </Button>
         <Button icon="download" onClick={() => setJob({ format: 'jsonl' })}>
           JSON Lines
+        </Button>
+        <Button icon="download" onClick={() => setJob({ format: 'csv' })}>
+          CSV
         </Button>
       </div>
       {progress !== undefined && end === undefined && error === undefined && (

@@ -8,10 +8,10 @@ import { Button } from '../ui/controls.js';
 import { Icon } from '../ui/icon.js';
 import { ErrorNotice, Spinner } from '../ui/states.js';
 import { Text, visible } from '../ui/text.js';
-import { valueCountsOf, type ValueCount } from './counts/series.js';
+import { rankedValues, valueCountsOf, type ValueCount } from './counts/series.js';
 import { useFacetCounts, type Counts } from './counts/use-counts.js';
 import { FieldTools } from './fields/field-tools.js';
-import { levelField, logqlName, sampled, shownFieldsOf, shownLabelsOf, type Sampled } from './hits.js';
+import { levelField, logqlName, sampled, shownFieldsOf, shownLabelsOf, titleOf, type Sampled } from './hits.js';
 import type { Field } from './logql.js';
 import { loadLabelNames } from './queries.js';
 import { toggleFilter } from './view.js';
@@ -76,6 +76,7 @@ interface FacetProps extends FacetsProps {
 
 function Facet({ isOpenAtFirst, ...props }: FacetProps & { readonly isOpenAtFirst: boolean }): JSX.Element {
   const { name, counts } = props.field;
+  const title = visible(titleOf(props.field));
   const values = useMemo(() => [...counts.keys()].slice(0, 20), [counts]);
   const [choice, setChoice] = useState(chosen.get(name));
   const isOpen = choice ?? isOpenAtFirst;
@@ -84,13 +85,13 @@ function Facet({ isOpenAtFirst, ...props }: FacetProps & { readonly isOpenAtFirs
     setChoice(!isOpen);
   };
   return (
-    <section aria-label={name}>
+    <section aria-label={title}>
       <div class="facet-head">
         <button class="facet-name" aria-expanded={isOpen} onClick={toggle}>
           <Icon name={isOpen ? 'down' : 'right'} />
-          <span class="ellipsis">{name}</span>
+          <span class="ellipsis">{title}</span>
         </button>
-        <FieldTools view={props.counts.search.view} name={name} values={values} />
+        <FieldTools view={props.counts.search.view} {...{ name, title, values }} />
       </div>
       {isOpen && <Values {...props} />}
     </section>
@@ -108,7 +109,7 @@ function Values({ counts: all, field, sampleSize }: FacetProps): JSX.Element {
   const isPartial = isFinal ? tally.gaps.length > 0 : !isSample;
   const counts = useMemo(
     (): ValueCount[] | undefined =>
-      isSample ? [...field.counts].sort((a, b) => b[1] - a[1]) : tally && valueCountsOf(tally.series, field.name),
+      isSample ? rankedValues(field.counts, field.name) : tally && valueCountsOf(tally.series, field.name),
     [tally, isSample],
   );
   if (counts === undefined) {

@@ -5,14 +5,13 @@ import { formatTime } from '../lib/format.js';
 import { useKeys } from '../lib/keys.js';
 import { Text } from '../ui/text.js';
 import { ColumnHeads, columnsOf, FieldCell, widthSampleSize } from './fields/columns.js';
-import { colorOfLevel, levelOf, markedFields, placeOf, shownLineOf, sourceOf, timeMsOf, type Hit } from './hits.js';
+import { colorOfLevel, levelOf, markedFields, placeOf, sourceOf, timeMsOf, type Hit } from './hits.js';
+import { RowLine } from './lines/line.js';
 import { RowHeights, rowPixels } from './row-heights.js';
 
 const spareRows = 15;
 /** The next page is asked for when so few rows are left below. */
 const rowsAhead = 150;
-const lineLengthMax = 400;
-const wrappedLengthMax = 2000;
 
 interface HitListProps {
   readonly hits: readonly Hit[];
@@ -151,13 +150,7 @@ export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children, 
             {columns.map((column) => (
               <FieldCell key={column.name} hit={hit} {...column} />
             ))}
-            <span class="line">
-              <Text
-                value={markedFields(hit, mark) + shownLine(hit, wraps)}
-                max={wraps ? wrappedLengthMax : lineLengthMax}
-                mark={mark}
-              />
-            </span>
+            <RowLine {...{ hit, mark, wraps }} prefix={markedFields(hit, mark)} />
           </div>
         ))}
       </div>
@@ -170,12 +163,6 @@ export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children, 
       {list}
     </>
   );
-}
-
-/** Without what a file from Windows adds: the details have every byte. */
-function shownLine(hit: Hit, wraps: boolean): string {
-  const line = shownLineOf(hit, 2 * (wraps ? wrappedLengthMax : lineLengthMax)).replace(/^\ufeff|\r?\n?$/g, '');
-  return wraps ? line.replaceAll('\r\n', '\n') : line.replace(/\r?\n\t*/g, ' ↵ ');
 }
 
 /** Whether the first or the last is not of today. */

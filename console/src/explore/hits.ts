@@ -1,5 +1,6 @@
 /** A record as a search gives it, and what the console reads out of one. */
-import { isLogqlName, sentName, type Field } from './logql.js';
+import { isArray, jsonPairsOf, logfmtPairsOf, nameLengthMax, parsedLengthMax, unquoted } from './lines/pairs.js';
+import { arrayName, isArrayName, isLogqlName, sentName, type Field } from './logql.js';
 
 type Values = Readonly<Record<string, string>>;
 
@@ -19,13 +20,16 @@ export interface Hit {
 
 export interface FieldValue extends Field {
   readonly value: string;
+  /** The name that its sender wrote, where that is known. Queries use `name`. */
+  readonly key?: string | undefined;
 }
 
 export const levelField = 'detected_level';
 /** From the bottom of a bar to its top. */
 export const levels = ['fatal', 'critical', 'error', 'warn', 'info', 'debug', 'trace', 'unknown'];
 
-export const shownName = (name: string): string => (name === levelField ? 'level' : name);
+export const shownName = (name: string): string =>
+  name === levelField ? 'level' : isArrayName(name) ? sentName(name) : name;
 
 /** LogQL calls `http.method` `http_method`. */
 export const logqlName = (key: string): string => key.replace(/\W/gu, '_').replace(/^(?=\d|$)/, '_');
@@ -53,8 +57,10 @@ export function lineOf({ line, line_base64: base64 = '' }: Hit, lengthMax = Infi
 // oxlint-disable-next-line no-control-regex -- colour codes begin with ESC
 const colorCodes = /\x1b(?:\[[\d;:]*[mK]|\(B|\]8[^\x07\x1b]*(?:\x07|\x1b\\))/g;
 
+export const withoutColorCodes = (text: string): string => text.replace(colorCodes, '');
+
 /** Returns the line as a search sees it, without its colour codes. */
-export const shownLineOf = (hit: Hit, lengthMax?: number): string => lineOf(hit, lengthMax).replace(colorCodes, '');
+export const shownLineOf = (hit: Hit, lengthMax?: number): string => withoutColorCodes(lineOf(hit, lengthMax));
 
 /** The label that best tells one sender from another. */
 export function sourceOf({ labels, topic }: Hit): string {
@@ -62,10 +68,7 @@ export function sourceOf({ labels, topic }: Hit): string {
   return names.map((name) => labels[name]).find(Boolean) ?? topic;
 }
 
-const parsedLengthMax = 64 * 1024;
 const fieldsMax = 300;
-/** Each key below a long one repeats it, so the names of one line could have hundreds of megabytes. */
-const nameLengthMax = 256;
 
 /** Numbers stay the text that they were, where the browser can tell it: `1.50`, or an id of 19 digits. */
 export function parseKeepingNumbers(json: string, kept: (source: string) => unknown): unknown {
@@ -74,34 +77,20 @@ export function parseKeepingNumbers(json: string, kept: (source: string) => unkn
   );
 }
 
-function pairsOfJson(value: unknown, name: string): [string, string][] {
-  if (name.length > nameLengthMax) return [];
-  if (typeof value === 'string' || typeof value === 'boolean') return [[name, String(value)]];
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return [];
-  return Object.entries(value).flatMap(([key, each]) => pairsOfJson(each, name === '' ? key : `${name}.${key}`));
-}
+type Pairs = (readonly [key: string, value: string])[];
 
-/** As the node does it: an unknown escape stays. */
-const unescaped = (text: string): string =>
-  text.replace(/\\(?:u[\da-fA-F]{4}|["'\\/bfnrt])/g, (escape) =>
-    escape === "\\'" ? "'" : (JSON.parse(`"${escape}"`) as string),
-  );
-
-function pairsOf(line: string): [string, string][] {
-  try {
-    if (/^\s*\{/.test(line)) return pairsOfJson(parseKeepingNumbers(line, String), '');
-  } catch {
-    return [];
-  }
-  // A quoted value of another key is matched as a whole, so nothing in it counts as a key.
-  return [
-    ...line.matchAll(/(?:^|\s)([\p{L}_][\p{L}\p{M}\p{N}_./-]*)=(?:"((?:[^"\\]|\\.)*)"|([^\s"=]*))(?=\s|$)/gu),
-  ].map(([, key = '', quoted, plain = '']) => [key, quoted === undefined ? plain : unescaped(quoted)]);
-}
-
-function pairsInLine(hit: Hit): [string, string][] {
+/** The arrays are apart, because LogQL's parsers skip them. */
+function pairsInLine(hit: Hit): { plain: Pairs; arrays: Pairs } {
   const line = lineOf(hit, parsedLengthMax).replace(/^\ufeff/, '');
-  return line.length > parsedLengthMax ? [] : pairsOf(line).filter(([, value]) => value !== '');
+  const [plain, arrays]: [Pairs, Pairs] = [[], []];
+  const isJson = /^\s*\{/.test(line);
+  const pairs = line.length > parsedLengthMax ? [] : isJson ? (jsonPairsOf(line) ?? []) : logfmtPairsOf(line);
+  for (const { key, written } of pairs) {
+    const hasNoValue = (isJson ? /^(""$|null$|\{|\[\s*\]$)/ : /^(""$|$|[^"]*=)/).test(written);
+    if (hasNoValue || key.length > nameLengthMax) continue;
+    (isJson && written.startsWith('[') ? arrays : plain).push([key, unquoted(written)]);
+  }
+  return { plain, arrays };
 }
 
 const inLogql = (values: Values = {}): [string, string][] =>
@@ -110,10 +99,12 @@ const inLogql = (values: Values = {}): [string, string][] =>
 export const labelsOf = (hit: Hit): FieldValue[] => inLogql(hit.labels).map(([name, value]) => ({ name, value }));
 
 /** Attributes, fields of a JSON or logfmt line under the names that `| json` and `| logfmt` give them, and what the query parsed. */
-export function fieldsOf(hit: Hit): FieldValue[] {
+export const fieldsOf = (hit: Hit): FieldValue[] => fieldsWith(hit, pairsInLine(hit).plain);
+
+function fieldsWith(hit: Hit, pairs: Pairs): FieldValue[] {
   const own = new Map(inLogql(hit.attributes));
   const fields = new Map([...own, ...inLogql(hit.parsed)]);
-  for (const [key, value] of pairsInLine(hit)) {
+  for (const [key, value] of pairs) {
     const plain = logqlName(key);
     const name = own.has(plain) || Object.hasOwn(hit.labels, plain) ? `${plain}_extracted` : plain;
     if (!fields.has(name)) fields.set(name, value);
@@ -137,11 +128,26 @@ function withoutAliases(fields: readonly FieldValue[]): FieldValue[] {
 export const shownLabelsOf = (hit: Hit): FieldValue[] =>
   withoutAliases([...labelsOf(hit), ...underSentNames(hit.labels)]);
 
-/** Answers what `fieldsOf` does, but a field has its sender's name if that is not ASCII, or if another field has its name in LogQL. */
+/** Gives each field the key of the first pair that has its name in LogQL and its value. */
+export function withKeys(fields: readonly FieldValue[], pairs: Pairs): FieldValue[] {
+  const keys = new Map(pairs.toReversed().map(([key, value]) => [`${logqlName(key)}=${value}`, key]));
+  return fields.map((field) => {
+    const { name, value } = field;
+    const plain = isArrayName(name) ? sentName(name) : name;
+    const key = keys.get(`${plain}=${value}`) ?? keys.get(`${plain.replace(/(_extracted)+$/, '')}=${value}`);
+    return key === undefined ? field : { ...field, key };
+  });
+}
+
+/**
+ * Answers what `fieldsOf` does, and the arrays. A field has its sender's name if that is not ASCII, or if another field has its
+ * name in LogQL.
+ */
 export function shownFieldsOf(hit: Hit): FieldValue[] {
   const given = [...underSentNames(hit.attributes), ...underSentNames(hit.parsed)];
   const shown = new Set(given.map(({ name }) => name));
-  const pairs = new Map(pairsInLine(hit).slice(0, fieldsMax).toReversed());
+  const { plain, arrays } = pairsInLine(hit);
+  const pairs = new Map(plain.slice(0, fieldsMax).toReversed());
   const keys = [...pairs.keys()].toReversed();
   const names = keys.map(logqlName);
   const ofLine = keys.flatMap((key, at) => {
@@ -151,7 +157,13 @@ export function shownFieldsOf(hit: Hit): FieldValue[] {
     const name = isLogqlName(key) ? `${key}#2` : key;
     return isOdd && !shown.has(name) ? [{ name, value: pairs.get(key) as string, isInLine: true }] : [];
   });
-  return withoutAliases([...fieldsOf(hit), ...given, ...ofLine]);
+  const fields = withoutAliases([...fieldsWith(hit, plain), ...given, ...ofLine]).map((field) => {
+    const { name, value } = field;
+    const isStoredArray = hit.attributes?.[name] === value && !/_extracted$|#\d+$/.test(name) && isArray(value);
+    return isStoredArray ? { ...field, name: arrayName(name) } : field;
+  });
+  const ofArrays = arrays.slice(0, fieldsMax).map(([key, value]) => ({ name: arrayName(key), value, isInLine: true }));
+  return [...withKeys(fields, plain), ...ofArrays];
 }
 
 /** Says why a line without a match was found: `{user=Müller} `. It leaves out what the row has a column for. */
@@ -167,6 +179,8 @@ export function markedFields(hit: Hit, mark: RegExp | undefined): string {
 }
 
 export interface Sampled extends Field {
+  /** The name that senders wrote, if they all wrote the same. */
+  readonly key?: string | undefined;
   readonly counts: Map<string, number>;
   hits: number;
 }
@@ -174,16 +188,22 @@ export interface Sampled extends Field {
 /** The most frequent first. */
 export function sampled(lists: readonly FieldValue[][]): Sampled[] {
   const byName = new Map<string, Sampled>();
-  for (const { name, value, isInLine } of lists.flat()) {
-    const known = byName.get(name) ?? { name, isInLine, counts: new Map<string, number>(), hits: 0 };
+  for (const { name, value, isInLine, key } of lists.flat()) {
+    const known = byName.get(name) ?? { name, isInLine, key, counts: new Map<string, number>(), hits: 0 };
     known.counts.set(value, (known.counts.get(value) ?? 0) + 1);
-    byName.set(name, { ...known, hits: known.hits + 1 });
+    byName.set(name, { ...known, key: known.key === key ? key : undefined, hits: known.hits + 1 });
   }
   return [...byName.values()].sort((a, b) => b.hits - a.hits);
 }
 
-const fieldsFor = (hit: Hit, name: string): FieldValue[] =>
-  isLogqlName(name) ? [...labelsOf(hit), ...fieldsOf(hit)] : [...shownLabelsOf(hit), ...shownFieldsOf(hit)];
+function fieldNamed(hit: Hit, name: string): FieldValue | undefined {
+  const among = (fields: FieldValue[]): FieldValue | undefined => fields.find((field) => field.name === name);
+  const ofLogql = isLogqlName(name) ? among([...labelsOf(hit), ...fieldsOf(hit)]) : undefined;
+  if (ofLogql !== undefined) return ofLogql;
+  // A column that was named by hand also shows an array.
+  const shown = [...shownLabelsOf(hit), ...shownFieldsOf(hit)];
+  return among(shown) ?? shown.find((field) => isArrayName(field.name) && logqlName(sentName(field.name)) === name);
+}
 
 /** The list asks for the values of its columns each time that it scrolls. */
 const known = new WeakMap<Hit, Map<string, string>>();
@@ -192,7 +212,17 @@ const known = new WeakMap<Hit, Map<string, string>>();
 export function valueOf(hit: Hit, name: string): string {
   if (name === levelField) return levelOf(hit);
   const values = known.get(hit) ?? new Map<string, string>();
-  const value = values.get(name) ?? fieldsFor(hit, name).find((each) => each.name === name)?.value ?? '';
+  const value = values.get(name) ?? fieldNamed(hit, name)?.value ?? '';
   known.set(hit, values.set(name, value));
   return value;
+}
+
+/** Answers the name of a field that many records share: its senders' if they agree and it is not that of a label. */
+export const titleOf = ({ name, key }: Pick<FieldValue, 'name' | 'key'>): string =>
+  key !== undefined && logqlName(key) === name ? key : shownName(name);
+
+/** Answers the headings of these columns for the first hits of a search. */
+export function columnTitlesOf(names: readonly string[], hits: readonly Hit[]): string[] {
+  const fields = names.length === 0 ? [] : sampled(hits.map(shownFieldsOf));
+  return names.map((name) => titleOf(fields.find((field) => field.name === name) ?? { name }));
 }

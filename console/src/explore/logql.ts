@@ -54,6 +54,10 @@ export const isLogqlName = (name: string): boolean => /^[a-zA-Z_]\w*$/.test(name
 /** A sender's name gets a number, as in `a_b#2`, if another field is shown under it. */
 export const sentName = (name: string): string => name.replace(/#\d+$/, '');
 
+/** LogQL's parsers skip arrays. The number 1, which the node never gives, makes a name that is asked for with `field()`. */
+export const arrayName = (key: string): string => `${key}#1`;
+export const isArrayName = (name: string): boolean => name.endsWith('#1');
+
 /** Answers the label that a count of this field is grouped by. A sender's name is spelled in its code points. */
 export const groupingName = (name: string): string =>
   isLogqlName(name) ? name : `__field${Array.from(name, (letter) => `_${letter.codePointAt(0)}`).join('')}`;

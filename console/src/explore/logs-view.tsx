@@ -186,7 +186,7 @@ export function LogsView({ view, compiled }: { readonly view: View; readonly com
         <ProgressBar jobs={jobs} job={slowJob} />
       </section>
       {view.record !== '' && <Details view={view} hit={openHit} mark={mark} />}
-      {dialog === 'download' && <Download run={run} onClose={() => setDialog(undefined)} />}
+      {dialog === 'download' && <Download run={{ ...run, view }} onClose={() => setDialog(undefined)} />}
       {dialog === 'facets' && (
         <Dialog title="Labels and fields" onClose={() => setDialog(undefined)}>
           <Facets counts={counts} />

@@ -13,7 +13,7 @@ import { searchParamsOf, type Params } from '../lib/router.js';
 import { sumOf } from '../lib/sum.js';
 import { compile } from './compile.js';
 import { timeMsOf, type Hit } from './hits.js';
-import { countQueryOf, logQueryOf, stagesOf, type Compiled, type Field } from './logql.js';
+import { countQueryOf, groupingName, logQueryOf, stagesOf, type Compiled, type Field } from './logql.js';
 import { backgroundJob, limitExceeded, type Job, type Progress } from './progress/jobs.js';
 import { addSeries, valueCountsOf, type Series, type ValueCount } from './counts/series.js';
 import { boundsOf, nanosOf, spanAround, spanOf, stepMsFor, type Span } from './time-range.js';
@@ -282,7 +282,8 @@ export async function loadTopValues(run: Run, field: Field, limit: number, signa
   const load = (over: QueryOver): Promise<MetricAnswer> =>
     loadSeries(view, [windowQuery(wholeSpanOf(run), over)], backgroundJob(signal));
   const topValuesOf = (top: MetricAnswer, all: MetricAnswer): TopValues => ({
-    counts: valueCountsOf(top.series, field.name).slice(0, limit),
+    // Where only the most frequent arrays are known, they stay whole, because the sums of their items would be too low.
+    counts: valueCountsOf(top.series, top === all ? field.name : groupingName(field.name)).slice(0, limit),
     total: sumOf(all.series, ({ values }) => Number(values[0])),
     gaps: all.gaps,
   });
@@ -354,6 +355,17 @@ export interface Context {
 export function loadContext(place: string, before: number, after: number, signal: AbortSignal): Promise<Context> {
   const [, topic, shard, seq] = /^(.*)#(\d+):(\d+)$/.exec(place) ?? [];
   return api('/v1/query/context', { params: { topic, shard, seq, before, after }, signal });
+}
+
+/** Answers a record's labels and attributes under their senders' names. A hit has only those of LogQL. */
+export async function loadStoredPairs({ topic, shard, seq }: Hit, signal: AbortSignal): Promise<[string, string][]> {
+  const path = `/v1/topics/${encodeURIComponent(topic)}/records`;
+  const params = { shard, from_seq: seq, limit: 1 };
+  const { records } = await api<{ records: Partial<Hit>[] }>(path, { params, signal });
+  return records.flatMap(({ labels = {}, attributes = {} }) => [
+    ...Object.entries(labels),
+    ...Object.entries(attributes),
+  ]);
 }
 
 export interface TailEvent {

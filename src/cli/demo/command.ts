@@ -12,6 +12,7 @@ import {
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
+import { addExtras } from './extras.js';
 import { demoTopics, linesOfSecond } from './shop.js';
 
 const rateMax = 10_000;
@@ -20,7 +21,8 @@ const examples = `
 Writes the logs of a made-up web shop to a running node: an access log to the
 topic demo_web, four services to demo_shop, and a database to demo_db. Every 25
 minutes the shop's payments fail for a while. The topics keep a day of records;
-\`logboom topic delete NAME\` removes one.
+\`logboom topic delete NAME\` removes one. The demo also adds a dashboard, and
+an alert rule that is silenced, so that no receiver hears of it.
 
 Examples:
   logboom demo
@@ -111,6 +113,7 @@ async function runDemo(client: LogboomClient, context: CommandContext, options: 
     const records = await appendUntilNow();
     const summary = `appended ${plural(records, 'record')} to ${topics.join(', ')}\n`;
     await output.write(context.format === 'json' ? toJsonLine({ records, topics }) : summary);
+    await addExtras(client, context);
     context.note(`${suggestions}${options.follow ? '\nNew lines keep coming until Ctrl-C.' : ''}`.trimEnd());
     while (options.follow) {
       await delay(1000 - (Date.now() % 1000), undefined, { signal });

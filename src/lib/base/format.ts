@@ -50,3 +50,6 @@ const plainNumber = /^[+-]?\d+(?:\.\d+)?$/;
 /** The text of a CSV cell, with a `'` in front if a spreadsheet might run it. */
 export const spreadsheetSafe = (text: string): string =>
   needsGuard.test(text) && !plainNumber.test(text) ? `'${text}` : text;
+
+/** Quotes a cell of CSV if it needs that. An empty text is quoted too, which tells it from a missing value. */
+export const csvCell = (text: string): string => (/^$|[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text);

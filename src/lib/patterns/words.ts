@@ -1,4 +1,5 @@
 /** The words of a shape that say what kind of line it is. The others stay in its text, and are shown while they do not vary. */
+import { messageKeys } from '../base/marks.js';
 import { mark } from './mask.js';
 
 export interface Word {
@@ -22,7 +23,6 @@ const wordsMax = 96;
 
 const setOf = (words: string): ReadonlySet<string> => new Set(words.split(' '));
 
-const messageKeys = setOf('msg message _msg log text event body');
 /** The values of these keys distinguish kinds of lines. */
 const distinguishingKeys = setOf('level lvl severity error err exception action op operation');
 const constants = setOf(
@@ -96,7 +96,7 @@ function withoutValues(shape: string): string {
   if (messageField.test(shape)) {
     return shape.replaceAll(fields, (field, bare: string | undefined, quoted: string | undefined, value: string) => {
       const key = (bare ?? quoted ?? '').toLowerCase().replace(/^.*[.@]/, '');
-      if (messageKeys.has(key) || distinguishingKeys.has(key)) return field;
+      if (messageKeys.includes(key) || distinguishingKeys.has(key)) return field;
       return field.slice(0, field.length - value.length) + mark.repeat(value.length);
     });
   }
@@ -108,4 +108,4 @@ function withoutValues(shape: string): string {
 }
 
 /** Whether `key` names the field that holds a line's message. */
-export const isMessageKey = (key: string): boolean => messageKeys.has(key.toLowerCase());
+export const isMessageKey = (key: string): boolean => messageKeys.includes(key.toLowerCase());

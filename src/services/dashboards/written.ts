@@ -174,7 +174,7 @@ function readTopic(field: ConfigField): string {
 
 function readFilter(field: ConfigField): string {
   const text = field.text();
-  return /^(field\.|label\.)?[a-zA-Z_]\w*!?=/.test(text)
+  return /^((field\.|label\.)?[a-zA-Z_]\w*|field\."([^"\\]|\\.)*")!?=/.test(text)
     ? text
     : field.refuseValue('is neither NAME=VALUE nor NAME!=VALUE; other conditions belong in "query"');
 }

@@ -1,5 +1,15 @@
 import { expect, test } from 'vitest';
-import { fieldsOf, shownFieldsOf, shownLabelsOf, valueOf, type Hit } from '../../../console/src/explore/hits.js';
+import { rankedValues } from '../../../console/src/explore/counts/series.js';
+import { csvHeadOf, csvRowOf } from '../../../console/src/explore/csv.js';
+import {
+  fieldsOf,
+  shownFieldsOf,
+  shownLabelsOf,
+  valueOf,
+  withKeys,
+  type Hit,
+} from '../../../console/src/explore/hits.js';
+import { itemsOf } from '../../../console/src/explore/lines/pairs.js';
 import {
   filterText,
   groupingName,
@@ -24,7 +34,8 @@ const hitOf = (line: string, more: Partial<Hit> = {}): Hit => ({
 
 test.each([
   ['json', '\ufeff{"trace":{"id":"t"},"1st":true,"é x":"b","list":[1]}'],
-  ['logfmt', '\ufeffa=1 trace.id=t'],
+  ['json', '{"a":1.10,"a":2,"b":NaN,"c":null,"d":"null","e":"{x","f":{}}'],
+  ['logfmt', '\ufeffa=1 trace.id=t @version=1 url=/a?b=c none= list=[1]'],
   ['logfmt', String.raw`a=1 path="C:\Users\\new" msg="b=2 \"c\" \'d\' \u00e9\n"`],
 ])('the fields of a line are those that the node finds with %s: %j', (parser, line) => {
   const found = Object.fromEntries(fieldsOf(hitOf(line)).map(({ name, value }) => [name, value]));
@@ -54,7 +65,7 @@ test("a record shows each value once, and a click finds it by its sender's name"
   expect(shown.map(({ name, value }) => `${name}=${value}`).join(' ')).toBe(
     'città=Roma http_status=200 用户=访客 状态=失败 a.b=1 a_b#2=2 城市=杭州',
   );
-  const filters = shown.map((field) => ({ ...field, isExcluded: false }));
+  const filters = shown.map(({ key: _, ...field }) => ({ ...field, isExcluded: false }));
   expect(filters.map((filter) => parseFilter(filterText(filter)))).toEqual(filters);
   const query = logQueryOf({ mode: 'search', query: '{}', words: [], parses_lines: false }, filters);
   expect(run(query, hit.line!, { città: 'Roma' }, { 用户: '访客', 状态: '失败' }), query).toBeDefined();
@@ -64,4 +75,56 @@ test("a record shows each value once, and a click finds it by its sender's name"
     expect(parseSentName(nameText(name))).toBe(name);
   }
   expect(fieldsOf(hit).map(({ name }) => name)).toEqual(['__', 'a_b', '___extracted', 'http_status']);
+});
+
+const everything = { mode: 'search', query: '{}', words: [], parses_lines: false } as const;
+
+test("a field has its sender's name, wherever it is stored", () => {
+  const hit = hitOf('{"http":{"method":"GET"},"host":"b"}', {
+    labels: { host: 'a' },
+    attributes: { _version: '1', a_b: '["c"]' },
+  });
+  const stored = Object.entries({ host: 'a', '@version': '1', 'a.b': '["c"]' });
+  expect(withKeys(shownFieldsOf(hit), stored).map(({ name, key }) => [name, key])).toEqual([
+    ['_version', '@version'],
+    ['a_b#1', 'a.b'],
+    ['http_method', 'http.method'],
+    ['host_extracted', 'host'],
+  ]);
+});
+
+test('the node finds an array by each of its items and by its text', () => {
+  const line = '{"tags":["gift", "a\\"b",1.10,[true],null,"gift"],"x":{"errors":[{"code":"E17"}]},"none":[]}';
+  const fields = shownFieldsOf(hitOf(line, { attributes: { user_roles: '["admin"]', part: '[1] of [2]' } }));
+  expect(fields.map(({ name, value }) => [name, ...itemsOf(value)])).toEqual([
+    ['user_roles#1', 'admin'],
+    ['part', '[1] of [2]'],
+    ['tags#1', 'gift', 'a"b', '1.10', 'true'],
+    ['x.errors#1', '[{"code":"E17"}]'],
+  ]);
+  const attributes = { 'user.roles': '["admin"]', part: '[1] of [2]' };
+  for (const field of fields) {
+    for (const value of [field.value, ...itemsOf(field.value)]) {
+      const finds = (isExcluded: boolean): boolean =>
+        run(logQueryOf(everything, [{ ...field, value, isExcluded }]), line, {}, attributes) !== undefined;
+      expect([finds(false), finds(true)], value).toEqual([true, false]);
+    }
+    const counted = run(`{}${groupingStagesOf([field.name])}`, line, {}, attributes);
+    expect(counted?.label(groupingName(field.name))).toBe(field.value);
+  }
+});
+
+test('a facet counts the records that have an item', () => {
+  const counts = Object.entries({ '["a","b","a"]': 2, '["b"]': 3, b: 1 });
+  expect(rankedValues(counts, 'tags#1').join(' ')).toBe('b,6 a,2');
+  expect(rankedValues(counts, 'tags')).toHaveLength(3);
+});
+
+test('CSV has the chosen columns, with formulas as text', () => {
+  const hit = hitOf('{"http":{"method":"=1+1"},"n":-1.10,"@v":"a\\nb","tags":["x"]}');
+  const columns = ['http_method', 'n', '_v', 'tags', 'none'];
+  expect(csvHeadOf(columns, [hit])).toBe("time,level,source,http.method,n,'@v,tags,none,line\r\n");
+  expect(csvRowOf(hit, columns)).toBe(
+    `${hit.time},unknown,web,'=1+1,-1.10,"a\nb","[""x""]",,"${hit.line!.replaceAll('"', '""')}"\r\n`,
+  );
 });

@@ -1,6 +1,7 @@
 /** The series of a metric query's answer, and their sums. */
 import { sumOf } from '../../lib/sum.js';
-import { groupingName } from '../logql.js';
+import { itemsOf } from '../lines/pairs.js';
+import { groupingName, isArrayName } from '../logql.js';
 
 export interface Series {
   readonly labels: Readonly<Record<string, string>>;
@@ -33,15 +34,22 @@ export function addSeries(before: readonly Series[], page: readonly Series[]): S
   return [...byLabels.values()];
 }
 
-/** The most frequent value comes first. */
-export function valueCountsOf(series: readonly Series[], name: string): ValueCount[] {
+/** Adds up the counts of each value, the most frequent first. The node counts an array as a whole, and this counts its items. */
+export function rankedValues(counted: Iterable<ValueCount>, name: string): ValueCount[] {
   const counts = new Map<string, number>();
+  for (const [whole, count] of counted)
+    for (const value of isArrayName(name) ? itemsOf(whole) : [whole])
+      counts.set(value, (counts.get(value) ?? 0) + count);
+  return [...counts].sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1));
+}
+
+export function valueCountsOf(series: readonly Series[], name: string): ValueCount[] {
   // A series that stands for a hit has the field under its own name.
   const names = [groupingName(name), name];
-  for (const { labels, values } of series) {
+  const counted = series.flatMap(({ labels, values }): ValueCount[] => {
     const label = names.find((each) => Object.hasOwn(labels, each));
     const value = label && labels[label];
-    if (value) counts.set(value, (counts.get(value) ?? 0) + sumOf(values, Number));
-  }
-  return [...counts].sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1));
+    return value ? [[value, sumOf(values, Number)]] : [];
+  });
+  return rankedValues(counted, name);
 }

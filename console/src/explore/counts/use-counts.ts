@@ -6,7 +6,7 @@ import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { asApiError, type ApiError } from '../../lib/api.js';
 import { useLoad } from '../../lib/use-load.js';
 import { levelField, type Sampled } from '../hits.js';
-import { logQueryOf, type Compiled, type Field } from '../logql.js';
+import { isArrayName, logQueryOf, type Compiled, type Field } from '../logql.js';
 import { backgroundJob, type Job, type Jobs } from '../progress/jobs.js';
 import { loadSpan, spanOfHits, wholeSpanOf, type Run } from '../queries.js';
 import type { ResultsState } from '../results.js';
@@ -114,7 +114,8 @@ export function useFacetCounts({ search, wanted, shared, tally }: Counts, field:
   const { view, compiled, results } = search;
   const filters = view.filters.filter(({ name }) => name !== field.name);
   const hasSameQuery = logQueryOf(compiled, filters, field.isInLine) === logQueryOf(compiled, view.filters);
-  const mayShare = hasSameQuery && view.live === 'off';
+  // A shared count takes its first part from the labels of the hits, and an array is never among them.
+  const mayShare = hasSameQuery && view.live === 'off' && !isArrayName(field.name);
   // Where no line is read, the node counts a label from its summaries, much sooner than the histogram.
   const readsLines = view.text !== '' || filters.some(({ isInLine }) => isInLine);
   const isWanted = mayShare && readsLines && field.counts.size <= sharedValuesMax;

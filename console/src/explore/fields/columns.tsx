@@ -2,10 +2,11 @@
 import type { JSX } from 'preact';
 import { Button } from '../../ui/controls.js';
 import { Text, visible } from '../../ui/text.js';
-import { valueOf, type Hit } from '../hits.js';
+import { columnTitlesOf, valueOf, type Hit } from '../hits.js';
 
 export interface FieldColumn {
   readonly name: string;
+  readonly title: string;
   readonly style: { readonly width: string };
 }
 
@@ -14,9 +15,12 @@ const charactersMax = 32;
 
 /** Each is as wide as its values in the first hits, or as its name with the button beside it. */
 export function columnsOf(names: readonly string[], hits: readonly Hit[]): FieldColumn[] {
-  return names.map((name) => {
-    const lengths = hits.slice(0, widthSampleSize).map((hit) => valueOf(hit, name).length + 1);
-    return { name, style: { width: `${Math.min(charactersMax, Math.max(name.length + 4, ...lengths))}ch` } };
+  const sample = hits.slice(0, widthSampleSize);
+  const titles = columnTitlesOf(names, sample);
+  return names.map((name, at) => {
+    const title = titles[at] as string;
+    const lengths = sample.map((hit) => valueOf(hit, name).length + 1);
+    return { name, title, style: { width: `${Math.min(charactersMax, Math.max(title.length + 4, ...lengths))}ch` } };
   });
 }
 
@@ -35,15 +39,15 @@ export function ColumnHeads({ columns, hasDate, onRemove }: HeadProps): JSX.Elem
       </span>
       <span class="level wide-only" />
       <span class="source wide-only">source</span>
-      {columns.map(({ name, style }) => (
+      {columns.map(({ name, title, style }) => (
         <span key={name} class="cell" style={style}>
-          <span class="ellipsis">{name}</span>
+          <span class="ellipsis">{visible(title)}</span>
           {onRemove && (
             <Button
               kind="quiet"
               small
               icon="close"
-              label={`Remove the column ${name}`}
+              label={`Remove the column ${title}`}
               onClick={() => onRemove(name)}
             />
           )}
@@ -54,10 +58,10 @@ export function ColumnHeads({ columns, hasDate, onRemove }: HeadProps): JSX.Elem
   );
 }
 
-export function FieldCell({ hit, name, style }: FieldColumn & { readonly hit: Hit }): JSX.Element {
+export function FieldCell({ hit, name, title, style }: FieldColumn & { readonly hit: Hit }): JSX.Element {
   const value = valueOf(hit, name);
   return (
-    <span class="cell ellipsis" style={style} data-name={name} title={visible(value)}>
+    <span class="cell ellipsis" style={style} data-name={title} title={visible(value)}>
       {value !== '' && <Text value={value} max={200} />}
     </span>
   );

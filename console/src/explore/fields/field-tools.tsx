@@ -7,12 +7,14 @@ import { unitOf } from './values.js';
 interface FieldToolsProps {
   readonly view: View;
   readonly name: string;
+  /** The name that the user sees. */
+  readonly title: string;
   /** Some of its values, which decide whether it can be drawn. */
   readonly values: readonly string[];
 }
 
 /** The buttons for a field's graph, top values and column. */
-export function FieldTools({ view, name, values }: FieldToolsProps): JSX.Element {
+export function FieldTools({ view, name, title, values }: FieldToolsProps): JSX.Element {
   // On a phone, an open record would cover the graph.
   const toggleGraph = (): void => adjust(view, { graph: view.graph === name ? '' : name, record: '' });
   return (
@@ -22,7 +24,7 @@ export function FieldTools({ view, name, values }: FieldToolsProps): JSX.Element
           kind="quiet"
           small
           icon="chart"
-          label={`Graph of ${name}`}
+          label={`Graph of ${title}`}
           pressed={view.graph === name}
           onClick={toggleGraph}
         />
@@ -31,14 +33,14 @@ export function FieldTools({ view, name, values }: FieldToolsProps): JSX.Element
         kind="quiet"
         small
         icon="list"
-        label={`Top values of ${name}`}
+        label={`Top values of ${title}`}
         onClick={() => adjust(view, { top: name })}
       />
       <Button
         kind="quiet"
         small
         icon="columns"
-        label={`Column for ${name}`}
+        label={`Column for ${title}`}
         pressed={view.columns.includes(name)}
         onClick={() => toggleColumn(view, name)}
       />

@@ -6,6 +6,7 @@ import { Button, Dialog } from '../../ui/controls.js';
 import { Await } from '../../ui/states.js';
 import { Text, visible } from '../../ui/text.js';
 import { Gaps } from '../gaps.js';
+import { shownName } from '../hits.js';
 import type { Field } from '../logql.js';
 import { loadTopValues, type Run } from '../queries.js';
 import { adjust, toggleFilter } from '../view.js';
@@ -16,7 +17,7 @@ export function TopValues({ run, field }: { readonly run: Run; readonly field: F
   const { view } = run;
   const loaded = useLoad((signal) => loadTopValues(run, field, shownMax, signal), [field.name]);
   return (
-    <Dialog title={`Top values of ${visible(field.name, 30)}`} onClose={() => adjust(view, { top: '' })}>
+    <Dialog title={`Top values of ${visible(shownName(field.name), 30)}`} onClose={() => adjust(view, { top: '' })}>
       <Await loaded={loaded}>
         {({ counts, total, gaps }) => (
           <>

@@ -1,6 +1,6 @@
 /** Encodes results in the child process, so that the node only passes bytes on. sql.proto describes the formats. */
 import type { DuckDBDataChunk, DuckDBType, DuckDBValue } from '@duckdb/node-api';
-import { spreadsheetSafe } from '../../../lib/base/format.js';
+import { csvCell, spreadsheetSafe } from '../../../lib/base/format.js';
 import { ExecuteSqlResponse } from '../../../lib/proto/generated/logboom/v1/sql.js';
 import { pieceBytes, type ResultColumn, type RowEncoder } from './row-encoder.js';
 import type { RowEncoding } from '../common/sql.js';
@@ -52,10 +52,8 @@ function jsonEncoder(columns: readonly ResultColumn[]): RowEncoder {
 }
 
 function csvEncoder(columns: readonly ResultColumn[], isSpreadsheetSafe: boolean): RowEncoder {
-  const fieldOf = (given: string, isText: boolean): string => {
-    const text = isText && isSpreadsheetSafe ? spreadsheetSafe(given) : given;
-    return /^$|[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
-  };
+  const fieldOf = (text: string, isText: boolean): string =>
+    csvCell(isText && isSpreadsheetSafe ? spreadsheetSafe(text) : text);
   const valueOf = (value: DuckDBValue, type: DuckDBType): string => {
     if (value === null) return '';
     const { text, json, blob, real } = cellOf(value, type);
