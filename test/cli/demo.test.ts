@@ -6,7 +6,9 @@ const served = new ServedCommands(['--partitions=2']);
 
 async function recordCount(): Promise<number> {
   let count = 0;
-  for await (const { shards } of served.client.topics.list()) for (const { nextSeq } of shards) count += nextSeq;
+  // The demo's rule writes to a topic of its own.
+  for await (const { name, shards } of served.client.topics.list())
+    if (name.startsWith('demo_')) for (const { nextSeq } of shards) count += nextSeq;
   return count;
 }
 

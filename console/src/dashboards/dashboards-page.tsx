@@ -89,6 +89,7 @@ function Listing(): JSX.Element {
       title: '',
       cell: ({ view, may_delete: mayDelete }) => (
         <div class="row">
+          <span class="grow" />
           <CopyButton text={linkOf(hrefOfSaved(view))} label="Copy the link" />
           {mayDelete && (
             <Button small onClick={() => setDeleting(view)}>

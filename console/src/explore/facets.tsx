@@ -12,7 +12,7 @@ import { rankedValues, valueCountsOf, type ValueCount } from './counts/series.js
 import { useFacetCounts, type Counts } from './counts/use-counts.js';
 import { FieldTools } from './fields/field-tools.js';
 import { levelField, logqlName, sampled, shownFieldsOf, shownLabelsOf, titleOf, type Sampled } from './hits.js';
-import type { Field } from './logql.js';
+import { isArrayName, type Field } from './logql.js';
 import { loadLabelNames } from './queries.js';
 import { toggleFilter } from './view.js';
 
@@ -90,6 +90,11 @@ function Facet({ isOpenAtFirst, ...props }: FacetProps & { readonly isOpenAtFirs
         <button class="facet-name" aria-expanded={isOpen} onClick={toggle}>
           <Icon name={isOpen ? 'down' : 'right'} />
           <span class="ellipsis">{title}</span>
+          {isArrayName(name) && (
+            <span class="faint" title="An array" aria-hidden="true">
+              []
+            </span>
+          )}
         </button>
         <FieldTools view={props.counts.search.view} {...{ name, title, values }} />
       </div>

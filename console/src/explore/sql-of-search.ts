@@ -2,7 +2,7 @@
 import { counted } from '../lib/format.js';
 import { compile } from './compile.js';
 import { levelField } from './hits.js';
-import { logQueryOf } from './logql.js';
+import { isArrayName, logQueryOf } from './logql.js';
 import { loadTopValues, type Run } from './queries.js';
 import { boundsOf } from './time-range.js';
 
@@ -53,12 +53,13 @@ export async function statementOf(run: Run, signal: AbortSignal): Promise<string
     ...(compiled.mode === 'logql' && query.includes('|')
       ? ['any change that the stages make to lines and fields. They only choose the rows']
       : []),
+    ...(view.columns.some(isArrayName) ? ['the columns that are arrays'] : []),
   ];
   const columns = [
     `time, topic, ${fieldOf(levelField)} AS level`,
     `coalesce(attributes->>'service_name', ${fieldOf('service')}) AS service`,
     ...view.columns
-      .filter((name) => !['topic', 'level', 'service'].includes(name))
+      .filter((name) => !['topic', 'level', 'service'].includes(name) && !isArrayName(name))
       .map(
         (name) =>
           `${fieldOf(name)} AS ${identifierOf(/^(time|line|attributes|shard|seq)$/i.test(name) ? `${name}_field` : name)}`,

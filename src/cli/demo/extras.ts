@@ -15,7 +15,7 @@ const dashboard: SavedView = {
     { title: 'Orders', show: 'count', topic: shop, query: '"order placed"' },
     { title: 'Failed payments', show: 'count', topic: shop, query: '"charge failed"' },
     { title: 'Requests', topic: web },
-    { title: 'Lines a minute by service', query: `sum by (service) (count_over_time({topic="${shop}"} [1m]))` },
+    { title: 'Refusals a minute', query: `sum by (status) (count_over_time({topic="${web}"} | status >= 400 [1m]))` },
     { title: 'Response time in ms', topic: web, graph: 'duration_ms' },
     { title: 'Latest errors', show: 'list', topic: shop, query: 'level:error' },
   ],

@@ -32,7 +32,7 @@ const [owner, colleague, partial] = [
 ];
 const panels = [
   { title: 'Web', topic: 'web' },
-  { title: 'Secret', topic: 'pay', query: 'secret', where: ['a=secret'], columns: ['secret'] },
+  { title: 'Secret', topic: 'pay', query: 'secret', where: ['a=secret', 'field."tags#1"=secret'], columns: ['secret'] },
 ];
 const shop = { kind: 'dashboard', name: 'Shop', version: '' };
 const viewOf = (change: object = {}): SavedView => validView(SavedView.create({ ...shop, panels, ...change }));
