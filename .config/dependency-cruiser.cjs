@@ -106,7 +106,7 @@ module.exports = {
         'The console knows the server by its HTTP API only. It shares two files of rules for text, which import nothing.',
       severity: 'error',
       from: { path: '^console/' },
-      to: { pathNot: '^console/|^src/lib/base/(format|marks)[.]ts$|(^|/)node_modules/(preact|uplot)/' },
+      to: { pathNot: '^console/|^src/lib/(base/format|patterns/message-keys)[.]ts$|(^|/)node_modules/(preact|uplot)/' },
     },
     {
       name: 'simulator-without-cli',

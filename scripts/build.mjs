@@ -26,7 +26,7 @@ const parts = {
     load: async () => (await import('./build/modules.mjs')).buildClientTypes,
   },
   console: {
-    sources: ['console', 'src/lib/base/format.ts', 'src/lib/base/marks.ts'],
+    sources: ['console', 'src/lib/base/format.ts', 'src/lib/patterns/message-keys.ts'],
     outputs: /^console\//,
     load: async () => (await import('./build/console.mjs')).buildConsole,
   },

@@ -70,13 +70,6 @@ export function sourceOf({ labels, topic }: Hit): string {
 
 const fieldsMax = 300;
 
-/** Numbers stay the text that they were, where the browser can tell it: `1.50`, or an id of 19 digits. */
-export function parseKeepingNumbers(json: string, kept: (source: string) => unknown): unknown {
-  return JSON.parse(json, (_, value: unknown, context?: { source: string }) =>
-    typeof value === 'number' ? kept(context?.source ?? String(value)) : value,
-  );
-}
-
 type Pairs = (readonly [key: string, value: string])[];
 
 /** The arrays are apart, because LogQL's parsers skip them. */

@@ -4,7 +4,6 @@ import { formatBytes } from '../lib/format.js';
 import type { Params } from '../lib/router.js';
 import { isStale } from '../lib/stale.js';
 import type { ChartProps } from '../ui/chart.js';
-import { parseKeepingNumbers } from './hits.js';
 import type { Gap } from './queries.js';
 
 const rowsMax = 1000;
@@ -111,6 +110,13 @@ export async function runSql(statement: string, signal: AbortSignal, onProgress?
     text += value;
   }
   return resultOf(text, false);
+}
+
+/** Numbers stay the text that they were, where the browser can tell it: `1.50`, or an id of 19 digits. */
+function parseKeepingNumbers(json: string, kept: (source: string) => unknown): unknown {
+  return JSON.parse(json, (_, value: unknown, context?: { source: string }) =>
+    typeof value === 'number' ? kept(context?.source ?? String(value)) : value,
+  );
 }
 
 /** A number with all the digits that the node sent. */

@@ -15,7 +15,10 @@ const dashboard: SavedView = {
     { title: 'Orders', show: 'count', topic: shop, query: '"order placed"' },
     { title: 'Failed payments', show: 'count', topic: shop, query: '"charge failed"' },
     { title: 'Requests', topic: web },
-    { title: 'Refusals a minute', query: `sum by (status) (count_over_time({topic="${web}"} | status >= 400 [1m]))` },
+    {
+      title: 'Failed requests in 5 minutes',
+      query: `sum by (status) (count_over_time({topic="${web}"} | status >= 400 [5m]))`,
+    },
     { title: 'Response time in ms', topic: web, graph: 'duration_ms' },
     { title: 'Latest errors', show: 'list', topic: shop, query: 'level:error' },
   ],

@@ -9,6 +9,3 @@ export const wrapperNames: readonly string[] = ['message', 'log'];
 
 /** These names stand for the line without a mark. Programs also use the last three for fields that only some of their lines have. */
 export const usualLineNames: readonly string[] = [...wrapperNames, 'msg', 'event', 'line'];
-
-/** These keys hold the message of a JSON or logfmt line. Where a line has several, the first of this list counts. */
-export const messageKeys: readonly string[] = ['msg', 'message', '_msg', 'log', 'text', 'event', 'body'];

@@ -1,6 +1,6 @@
 /** The words of a shape that say what kind of line it is. The others stay in its text, and are shown while they do not vary. */
-import { messageKeys } from '../base/marks.js';
 import { mark } from './mask.js';
+import { messageKeys } from './message-keys.js';
 
 export interface Word {
   readonly text: string;

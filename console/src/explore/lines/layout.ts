@@ -1,5 +1,5 @@
 /** Arranges a JSON or logfmt line for reading: with its message first in a list, and indented in an opened record. */
-import { messageKeys } from '../../../../src/lib/base/marks.js';
+import { messageKeys } from '../../../../src/lib/patterns/message-keys.js';
 import { withoutColorCodes } from '../hits.js';
 import {
   depthChangeOf,
