@@ -289,6 +289,12 @@ export const sourceMutants = {
       after('src/services/groups/commits.ts', 'lease !== undefined && isFenced(draft, stream, lease)', '&& false'),
     ],
   },
+  'kafka-consumer-commits-any-shard': {
+    description: "a Kafka consumer's commit counts although its lease has ended",
+    patches: [
+      after('src/services/groups/commits.ts', 'commit.mayCommit?.(draft, stream, shard) === false', '&& false'),
+    ],
+  },
   'old-commit-moves-the-checkpoint': {
     description: "a member's commit that was overtaken puts the checkpoint back",
     patches: [remove('src/services/groups/commits.ts', 'if (lease !== undefined && goesBack) return;')],

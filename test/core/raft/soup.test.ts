@@ -44,6 +44,7 @@ const uncaught = [
   'topic-shown-before-it-is-whole',
   'retention-switches-the-index-on',
   'lost-lease-commits',
+  'kafka-consumer-commits-any-shard',
   'old-commit-moves-the-checkpoint',
   'new-shard-starts-at-its-end',
   'record-in-hand-is-committed',
