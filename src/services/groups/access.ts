@@ -5,6 +5,8 @@
 import type { Caller } from '../../server/auth/authenticator.js';
 import type { StreamPermission } from '../../server/auth/permissions.js';
 import { LogboomError } from '../../lib/base/errors.js';
+import { isReserved, type StoredGroup } from './table/group-entries.js';
+import { groupInUse } from './table/limits.js';
 
 /** Either permission lets a caller see the positions of groups in a topic. */
 export const rightsToSee: readonly StreamPermission[] = ['read', 'admin'];
@@ -20,6 +22,22 @@ export function requireOnTopics(caller: Caller, topics: Iterable<string>, ...any
  * @throws LogboomError PERMISSION_DENIED
  */
 export const requireOnName = (caller: Caller, group: string): void => requireOnTopics(caller, [group], 'admin');
+
+/**
+ * Any reader can leave checkpoints under any name, so they do not keep it. A hold takes `admin`, and does.
+ *
+ * @throws LogboomError GROUP_IN_USE
+ */
+export function requireReservable(group: string, stored: StoredGroup): void {
+  if (stored.hold.size > 0 && !isReserved(stored))
+    throw groupInUse(group, 'holds retention for its consumers; use another group');
+}
+
+/** A guest could not reserve the group's name, and so does not keep it from a member that does. */
+export const isGuestOf = (caller: Caller, group: string): boolean => !caller.mayOn(group, ['admin']);
+
+export const guestsExpelled =
+  "consumers without admin on their group's name were removed for members that are not consumers; give them another group";
 
 /** Returns the group's topics that the caller may see, or undefined if the whole group is hidden from the caller. */
 export function visibleTopics(caller: Caller, topics: readonly string[]): string[] | undefined {

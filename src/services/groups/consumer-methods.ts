@@ -9,7 +9,7 @@ import type { Counter, Metrics } from '../../lib/base/ports/metrics.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { GroupStart } from '../../lib/proto/generated/logboom/v1/groups.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/groups.js';
-import { requireOnName, requireOnTopics, requireToRead, rightsToSee } from './access.js';
+import { isGuestOf, requireOnName, requireOnTopics, requireReservable, requireToRead, rightsToSee } from './access.js';
 import { storeCommits, type Commits } from './commits.js';
 import type { Coordination } from './coordination.js';
 import type { Expiry } from './expiry.js';
@@ -66,7 +66,16 @@ export class ConsumerMethods {
     };
     const waitMs = Math.min(request.waitMs, Math.floor(timeoutMs / 3), waitMsMax);
     const isFromNewest = request.start === GroupStart.GROUP_START_NEWEST;
-    const heartbeat = { id, clientId, topics, isFromNewest, timeoutMs, owned, waitMs };
+    const heartbeat = {
+      id,
+      clientId,
+      topics,
+      isFromNewest,
+      timeoutMs,
+      owned,
+      waitMs,
+      isGuest: isGuestOf(caller, group),
+    };
     return {
       shards: await withAnySignal([signal, this.#drain], async (over) => {
         const state = await coordinator.read(over);
@@ -129,13 +138,13 @@ export class ConsumerMethods {
 
   async beginGeneration(group: string, reserves: boolean, { caller, signal }: CallContext): Promise<number> {
     const coordinator = this.#coordination.toChange(group);
+    // The member that reserves the group is in it already, so the guests cannot come back.
+    if (reserves) await this.#coordination.expelGuests(group);
     return coordinator.change(group, signal, (draft) => {
       if (coordinator.membersOf(group).length > 0)
         throw groupInUse(group, 'has members of another protocol; stop them, or use another group');
       if (isReserved(draft.stored)) requireOnName(caller, group);
-      // Any reader can leave checkpoints under any name, so they do not keep it. A hold takes `admin`, and does.
-      else if (reserves && draft.stored.hold.size > 0)
-        throw groupInUse(group, 'holds retention for its consumers; use another group');
+      if (reserves) requireReservable(group, draft.stored);
       const generation = draft.beginExternalGeneration(reserves);
       draft.requireCapacity();
       this.#expiry.noteUse(group);

@@ -4,7 +4,7 @@ import type { Caller } from '../../server/auth/authenticator.js';
 import { requireFeatureLevel, secondFeatureLevel } from '../../lib/base/feature-level.js';
 import { shardName, systemStreams } from '../../lib/base/shards.js';
 import { GroupProtocol } from '../../lib/proto/generated/logboom/v1/groups.js';
-import { otherTopicsDenied, requireOnName, rightsToSee } from './access.js';
+import { guestsExpelled, otherTopicsDenied, requireOnName, rightsToSee } from './access.js';
 import type { ExternalMember, ExternalMembership } from './external-groups.js';
 import { NativeCoordinator, type NativeCoordinatorParts } from './members/coordinator.js';
 import { leaseOf, type GroupsState } from './table/draft.js';
@@ -91,6 +91,15 @@ export class Coordination {
 
   hasMembers(group: string): boolean {
     return this.require().membersOf(group).length > 0 || this.externalMembers(group).length > 0;
+  }
+
+  /** Removes the members of the native coordinator if all of them are guests. */
+  async expelGuests(group: string): Promise<void> {
+    const coordinator = this.require();
+    const members = coordinator.membersOf(group);
+    if (members.length === 0 || !members.every(({ isGuest }) => isGuest)) return;
+    this.#parts.environment.logger.warn(guestsExpelled, { group, members: members.length });
+    await Promise.all(members.map(({ id }) => coordinator.leave(group, id)));
   }
 
   /**

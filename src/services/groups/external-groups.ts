@@ -7,6 +7,7 @@ import type { CommitResult, GroupCheckpoint } from '../../lib/proto/generated/lo
 import type { RequestContext } from '../../server/api/index.js';
 import type { KafkaProfile } from './members/live-group.js';
 
+export { guestsExpelled } from './access.js';
 export type { KafkaProfile };
 
 export interface ExternalMember {
@@ -123,15 +124,18 @@ export interface ExternalGroups {
   readonly isCoordinator: boolean;
   attach(membership: ExternalMembership): void;
   /**
+   * Returns whether the caller is a guest, which lacks `admin` on the group's name.
+   *
    * @param reserves whether the request or the group has a member that is not a consumer
    * @throws LogboomError unless the name is valid, the caller may read these topics and those that the group has stored, and it has
-   *   `admin` on the name of a reserved group
+   *   `admin` on the name of a reserved group; GROUP_IN_USE if the group has a hold and is to be reserved
    */
-  authorize(group: string, topics: readonly string[], context: RequestContext, reserves?: boolean): Promise<void>;
+  authorize(group: string, topics: readonly string[], context: RequestContext, reserves?: boolean): Promise<boolean>;
   /**
    * Stores a generation above all earlier ones of the group, which fits 31 bits. It creates the group if it is missing.
    *
-   * @param reserves stores the group as reserved, so that nobody else takes its name while its members are away
+   * @param reserves stores the group as reserved, so that nobody else takes its name while its members are away. If all
+   *   of its native members are guests, they are removed.
    * @throws LogboomError NOT_LEADER; GROUP_IN_USE if the group has native members, or has a hold and is to be reserved
    */
   beginGeneration(group: string, context: RequestContext, reserves?: boolean): Promise<number>;

@@ -13,7 +13,7 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { systemStreams } from '../../lib/base/shards.js';
-import { requireOnName, requireOnTopics, requireToRead } from './access.js';
+import { isGuestOf, requireOnName, requireOnTopics, requireReservable, requireToRead } from './access.js';
 import { ConsumerMethods } from './consumer-methods.js';
 import { Coordination } from './coordination.js';
 import { Expiry } from './expiry.js';
@@ -175,12 +175,14 @@ export class GroupService implements NodeService<'GroupService'> {
           requireGroupName(group);
           requireOnTopics(caller, topics, 'read');
           if (reserves) requireOnName(caller, group);
-          // Members that are not consumers read none of the topics that consumers have left in the group.
-          if (reserves || caller.isUnlimited || coordination.coordinator === undefined) return;
+          const isGuest = isGuestOf(caller, group);
+          if ((caller.isUnlimited && !reserves) || coordination.coordinator === undefined) return isGuest;
           const stored = (await table.readApplied()).entries.group(group);
           if (isReserved(stored)) requireOnName(caller, group);
-          // A member can be chosen to assign all shards, so it needs all of the group's topics.
-          requireToRead(caller, group, topicsOfGroup(stored));
+          if (reserves) requireReservable(group, stored);
+          // A consumer can be chosen to assign all shards, so it needs all of the group's topics.
+          else requireToRead(caller, group, topicsOfGroup(stored));
+          return isGuest;
         }),
       beginGeneration: (group, context, reserves = false) =>
         this.#call('GroupHeartbeat', context, (call) => consumers.beginGeneration(group, reserves, call)),

@@ -8,7 +8,7 @@ import { LogboomError } from '../../lib/base/errors.js';
 import { requireFeatureLevel, sixthFeatureLevel } from '../../lib/base/feature-level.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../lib/base/shards.js';
 import type { CommitResult, ShardLease } from '../../lib/proto/generated/logboom/v1/groups.js';
-import { requireOnTopics, requireToRead } from './access.js';
+import { isGuestOf, requireOnTopics, requireToRead } from './access.js';
 import type { Commit } from './commits.js';
 import type { ConsumerMethods } from './consumer-methods.js';
 import type { Coordination } from './coordination.js';
@@ -89,7 +89,7 @@ export class KafkaMethods {
     const told = known?.kafka?.told ?? new Set();
     const kafka: KafkaState = { instanceId, epoch, profile, told, isAway: false };
     const session = { clientId: profile.clientId, timeoutMs: heartbeat.sessionTimeoutMs, waitMs: 0 };
-    const renewal = { id, topics, owned, kafka, isFromNewest: false, ...session };
+    const renewal = { id, topics, owned, kafka, isFromNewest: false, isGuest: isGuestOf(caller, group), ...session };
     const { shards, state: newest } = await coordinator.heartbeat(group, renewal, state, signal);
     const member = coordinator.member(group, id);
     if (member === undefined) return 'unknown-member';

@@ -30,7 +30,7 @@ export interface NativeCoordinatorParts {
 
 export interface MemberHeartbeat extends Pick<
   NativeMember,
-  'id' | 'clientId' | 'topics' | 'isFromNewest' | 'timeoutMs' | 'kafka'
+  'id' | 'clientId' | 'topics' | 'isFromNewest' | 'timeoutMs' | 'isGuest' | 'kafka'
 > {
   readonly owned: readonly ShardLease[];
   readonly waitMs: number;
@@ -241,7 +241,7 @@ export class NativeCoordinator {
     state: GroupsState,
   ): { running: Running; member: NativeMember } {
     const { clock } = this.#parts.environment;
-    const { id, clientId, topics, isFromNewest, timeoutMs, kafka } = heartbeat;
+    const { id, clientId, topics, isFromNewest, timeoutMs, isGuest, kafka } = heartbeat;
     const known = this.member(name, id);
     if (known === undefined) {
       const all = [...this.#running.values()].reduce((sum, { group }) => sum + group.members.size, 0);
@@ -262,7 +262,7 @@ export class NativeCoordinator {
     const held = new Map(
       [...heldOf(heartbeat.owned)].filter(([stream]) => leaseOf(state, name, stream)?.member === id),
     );
-    Object.assign(member, { clientId, isFromNewest, timeoutMs, held, kafka, ...heard });
+    Object.assign(member, { clientId, isFromNewest, timeoutMs, held, isGuest, kafka, ...heard });
     if (!isSame) Object.assign(member, { topics, isReady: false });
     return { running, member };
   }

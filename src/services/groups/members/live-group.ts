@@ -50,6 +50,8 @@ export interface NativeMember {
   readonly verified: Map<string, number>;
   /** The limit that the member's topics would have exceeded, if it was removed for that reason. */
   refusal?: LogboomError;
+  /** See `isGuestOf`. It is unknown for an owner that has sent this coordinator no heartbeat yet. */
+  isGuest?: boolean | undefined;
   /** The member is a Kafka consumer that leaves the assignment to the coordinator. */
   kafka?: KafkaState | undefined;
 }

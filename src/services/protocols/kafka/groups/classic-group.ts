@@ -62,7 +62,7 @@ export class ClassicGroup {
   /** The number of members that subscribe to each topic. */
   readonly #topics = new Map<string, number>();
   /** Member ids that were handed out and are not used yet. */
-  readonly #promisedIds = new Map<string, Timer>();
+  readonly #promisedIds = new Map<string, { readonly isGuest: boolean; readonly expiry: Timer }>();
   /** The rebalance timeout, which ends the wait for members that have not joined or synced. */
   #deadline: Timer | undefined;
   #firstJoinDelay: Timer | undefined;
@@ -114,7 +114,7 @@ export class ClassicGroup {
     this.#reserveMember(0);
     const memberId = this.#parts.newMemberId(profile.clientId);
     const expiry = this.#parts.clock.setTimer(profile.sessionTimeoutMs, () => this.#withdrawId(memberId));
-    this.#promisedIds.set(memberId, expiry);
+    this.#promisedIds.set(memberId, { isGuest: profile.isGuest === true, expiry });
     return memberId;
   }
 
@@ -184,6 +184,15 @@ export class ClassicGroup {
     this.#expel([member]);
   }
 
+  /** Removes the members if all of them are guests, and returns their number. The ids that guests were promised go in any case. */
+  expelGuests(): number {
+    for (const [memberId, { isGuest }] of this.#promisedIds) if (isGuest) this.#withdrawId(memberId);
+    const { members } = this;
+    if (members.length === 0 || !members.every(({ profile }) => profile.isGuest)) return 0;
+    this.#expel(members);
+    return members.length;
+  }
+
   /** Forgets all members, and fails their waiting requests with `error`. */
   dissolve(error: KafkaRefusal): void {
     for (const member of this.#members.values()) this.#remove(member, error);
@@ -241,7 +250,7 @@ export class ClassicGroup {
   }
 
   #withdrawId(memberId: string): void {
-    this.#promisedIds.get(memberId)?.cancel();
+    this.#promisedIds.get(memberId)?.expiry.cancel();
     if (this.#promisedIds.delete(memberId)) this.#parts.usage.add(-1, 0);
     if (this.isUnused) this.#parts.onUnused();
   }
@@ -249,7 +258,7 @@ export class ClassicGroup {
   #add({ memberId, instanceId, profile }: Join): ClassicMember {
     if (memberId === '') this.#reserveMember(metadataBytes(profile));
     else this.#parts.usage.add(0, metadataBytes(profile));
-    this.#promisedIds.get(memberId)?.cancel();
+    this.#promisedIds.get(memberId)?.expiry.cancel();
     this.#promisedIds.delete(memberId);
     const member: ClassicMember = {
       memberId: memberId || this.#parts.newMemberId(instanceId ?? profile.clientId),

@@ -2,6 +2,8 @@
 import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import { GrpcStatus, isLogboomError } from '../../../../lib/base/errors.js';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
+import type { Logger } from '../../../../lib/base/ports/logger.js';
+import { guestsExpelled } from '../../../groups/external-groups.js';
 import type { ExternalGroups, ExternalMember, ExternalMembership } from '../../../groups/external-groups.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { ClassicGroup } from './classic-group.js';
@@ -10,6 +12,7 @@ import { Usage, type GroupLimits } from './limits.js';
 
 export interface ClassicCoordinatorParts {
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly groups: ExternalGroups;
   readonly limits: GroupLimits;
   /** The returned id must be impossible to guess. */
@@ -49,30 +52,35 @@ export class ClassicCoordinator implements ExternalMembership {
    * Calls `act` if the caller may read `topics` and the topics of all members, and may use the name of a reserved group. The
    * group may be empty. It must not be changed after `act` has returned, because it may have been dropped by then.
    *
-   * @param protocolType that of a joining member
+   * @param protocolType that of a joining member. One that is not a consumer reads no topics, and displaces guests.
    * @throws KafkaRefusal notCoordinator; LogboomError as `ExternalGroups.authorize`
    */
   async withGroup<Result>(
     name: string,
     topics: readonly string[],
     context: RequestContext,
-    act: (group: ClassicGroup) => Result | Promise<Result>,
+    act: (group: ClassicGroup, isGuest: boolean) => Result | Promise<Result>,
     protocolType?: string,
   ): Promise<Result> {
-    const allowed = new Set([...topics, ...this.#topicsOf(name)]);
+    const takesName = isReserving(protocolType);
+    const membersTopics = (): Iterable<string> => (takesName ? [] : (this.#groups.get(name)?.topics ?? []));
+    const allowed = new Set([...topics, ...membersTopics()]);
+    let isGuest: boolean;
     for (;;) {
       this.requireActive();
-      const reserves = isReserving(protocolType) || this.#isReserved(name);
-      await this.#parts.groups.authorize(name, [...allowed], this.bounded(context), reserves);
+      const reserves = takesName || this.#isReserved(name);
+      isGuest = await this.#parts.groups.authorize(name, [...allowed], this.bounded(context), reserves);
       // A member with further topics, or of another type, may have joined meanwhile.
       const size = allowed.size;
-      for (const topic of this.#topicsOf(name)) allowed.add(topic);
+      for (const topic of membersTopics()) allowed.add(topic);
       if (allowed.size === size && (reserves || !this.#isReserved(name))) break;
     }
     this.requireActive();
+    const members = takesName && this.#groups.get(name)?.expelGuests();
+    if (members) this.#parts.logger.warn(guestsExpelled, { group: name, members });
     const group = this.#groups.get(name) ?? this.#create(name);
     try {
-      return act(group);
+      return act(group, isGuest);
     } finally {
       if (group.isUnused) this.#groups.delete(name);
     }
@@ -83,7 +91,6 @@ export class ClassicCoordinator implements ExternalMembership {
     try {
       return await this.#parts.groups.beginGeneration(name, this.bounded({ authorization }), this.#isReserved(name));
     } catch (error) {
-      if (isLogboomError(error, 'GROUP_IN_USE')) throw new KafkaRefusal(ErrorCode.inconsistentGroupProtocol);
       // The other members must not fail because of that token. All members join again, and the token's owner is refused
       // then.
       const status = isLogboomError(error) ? error.status : undefined;
@@ -122,10 +129,6 @@ export class ClassicCoordinator implements ExternalMembership {
 
   #isReserved(name: string): boolean {
     return isReserving(this.#groups.get(name)?.protocolType);
-  }
-
-  #topicsOf(name: string): Iterable<string> {
-    return this.#groups.get(name)?.topics ?? [];
   }
 
   #create(name: string): ClassicGroup {

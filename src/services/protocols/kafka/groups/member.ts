@@ -24,6 +24,8 @@ export interface Profile {
   /** The supported protocols, in order of preference. */
   readonly protocols: readonly MemberProtocol[];
   readonly topics: readonly string[];
+  /** The member's token lacks `admin` on the group's name. */
+  readonly isGuest?: boolean;
 }
 
 export interface Joined {

@@ -17,7 +17,7 @@ export function membershipHandlers(parts: KafkaParts, coordinator: ClassicCoordi
   return [
     handler(joinGroup, (request, call) =>
       join(parts, coordinator, request, call).catch((error: unknown) => ({
-        ...failed(error),
+        errorCode: groupErrorCode(parts, error, { GROUP_IN_USE: ErrorCode.inconsistentGroupProtocol }),
         memberId: request.memberId,
       })),
     ),
@@ -94,18 +94,26 @@ async function join(
 ): Promise<ResponseInit<typeof joinGroup>> {
   const { groupId, memberId, groupInstanceId: instanceId, protocolType } = request;
   const { context, version } = call;
-  const profile = profileOf(request, call);
+  const declared = profileOf(request, call);
   // An older coordinator would not honour the reservation of the group.
   if (isReserving(protocolType))
     requireFeatureLevel('a group whose members are not consumers', fifthFeatureLevel, parts.featureLevel());
-  const withGroup = <Result>(act: (group: ClassicGroup) => Result | Promise<Result>): Promise<Result> =>
-    coordinator.withGroup(groupId, profile.topics, context, act, protocolType);
+  const withGroup = <Result>(
+    act: (group: ClassicGroup, profile: Profile) => Result | Promise<Result>,
+  ): Promise<Result> =>
+    coordinator.withGroup(
+      groupId,
+      declared.topics,
+      context,
+      (group, isGuest) => act(group, { ...declared, isGuest }),
+      protocolType,
+    );
   if (version >= 4 && memberId === '' && instanceId === null) {
-    const promised = await withGroup((group) => group.promiseMemberId(profile));
+    const promised = await withGroup((group, profile) => group.promiseMemberId(profile));
     return { errorCode: ErrorCode.memberIdRequired, memberId: promised };
   }
   const beginGeneration = coordinator.beginGeneration.bind(coordinator, groupId, context);
-  const joined = await withGroup((group) =>
+  const joined = await withGroup((group, profile) =>
     group.join({ memberId, instanceId, profile, beginGeneration }, context.signal),
   );
   const response = {

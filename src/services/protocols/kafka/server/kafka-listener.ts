@@ -62,6 +62,7 @@ function allHandlers(parts: KafkaClusterParts): Handler[] {
 function groupHandlers(parts: KafkaParts): Handler[] {
   const coordinator = new ClassicCoordinator({
     clock: parts.environment.clock,
+    logger: parts.environment.logger,
     groups: parts.groups,
     limits: classicGroupLimits,
     newMemberId: (prefix) => `${prefix}-${randomUUID()}`,

@@ -1,6 +1,7 @@
 /** What can happen between the coordinator's asynchronous steps. */
 import { expect, test } from 'vitest';
 import { LogboomError } from '../../../../../src/lib/base/errors.js';
+import { noLogger } from '../../../../../src/lib/base/ports/logger.js';
 import type { ExternalGroups } from '../../../../../src/services/groups/external-groups.js';
 import { ClassicCoordinator } from '../../../../../src/services/protocols/kafka/groups/coordinator.js';
 import { classicGroupLimits } from '../../../../../src/services/protocols/kafka/groups/limits.js';
@@ -21,6 +22,7 @@ class Rig {
   #ids = 0;
   readonly coordinator = new ClassicCoordinator({
     clock: this.clock,
+    logger: noLogger,
     groups: this.groups as unknown as ExternalGroups,
     limits: classicGroupLimits,
     newMemberId: () => `member-${++this.#ids}`,

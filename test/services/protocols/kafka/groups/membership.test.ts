@@ -6,7 +6,9 @@ import {
   encodeAssignment,
   encodeSubscription,
 } from '../../../../../src/services/protocols/kafka/groups/consumer-protocol.js';
+import { classicGroupLimits } from '../../../../../src/services/protocols/kafka/groups/limits.js';
 import {
+  consumerGroupHeartbeat,
   deleteGroups,
   heartbeat,
   joinGroup,
@@ -276,4 +278,69 @@ test('a group of another type takes admin on its name, also while it has no memb
   await worker.call(leaveGroup, { groupId: 'connect-two', members: [leader] });
   expect(await commit(other, { groupId: 'connect-two' }, [['web', 0, 0]])).toEqual([denied]);
   expect((await worker.call(joinGroup, { ...request, groupId: 'connect-two' }, 0)).errorCode).toBe(ErrorCode.none);
+});
+
+test('running consumers of any protocol keep a name from a worker only with admin on it, or with a hold', async () => {
+  const read = { streams: 'web', rights: ['read'] } as const;
+  const { node, connect } = await startSecuredKafkaNode({
+    worker: { token: 'token-of-the-worker', grants: [{ streams: 'connect-*', rights: ['admin'] }] },
+    reader: { token: 'token-of-the-reader', grants: [read] },
+    owner: { token: 'token-of-the-owner', grants: [read, { streams: '*', rights: ['admin'] }] },
+  });
+  const asOwner = { authorization: 'Bearer token-of-the-owner' };
+  await node.api.call('CreateTopic', { name: 'web' }, asOwner);
+
+  // Each joins a group, and returns a heartbeat that tells whether the member is still admitted.
+  type Join = (token: string, groupId: string) => Promise<() => Promise<boolean>>;
+  const isAdmitted = ({ errorCode }: { errorCode: number }): boolean => {
+    expect([ErrorCode.none, ErrorCode.groupAuthorizationFailed]).toContain(errorCode);
+    return errorCode === ErrorCode.none;
+  };
+  const joins: Record<string, Join> = {
+    classic: async (token, groupId) => {
+      const client = await connect(token);
+      const member = await joinAlone(client, groupId, [web0]);
+      return async () => isAdmitted(await client.call(heartbeat, member));
+    },
+    consumer: async (token, groupId) => {
+      const client = await connect(token);
+      const request = { groupId, memberId: 'a', rebalanceTimeoutMs: 600_000, subscribedTopicNames: ['web'] };
+      return async () => isAdmitted(await client.call(consumerGroupHeartbeat, request));
+    },
+    native: async (token, group) => {
+      const request = { group, memberId: 'a', topics: ['web'], sessionTimeoutMs: 600_000 };
+      return () =>
+        node.api.call('GroupHeartbeat', request, { authorization: `Bearer ${token}` }).then(
+          () => true,
+          (error: { reason: string }) =>
+            error.reason !== 'PERMISSION_DENIED' && Promise.reject(error as unknown as Error),
+        );
+    },
+  };
+  const workerJoins = async (groupId: string): Promise<number> => {
+    const worker = await connect('token-of-the-worker');
+    const request = { ...joinRequest(groupId), protocolType: 'connect' };
+    const { errorCode, memberId } = await worker.call(joinGroup, request);
+    if (errorCode !== ErrorCode.memberIdRequired) return errorCode;
+    return (await worker.call(joinGroup, { ...request, memberId })).errorCode;
+  };
+  const outcomeOf = async (protocol: string, token: string, hasHold = false): Promise<[number, boolean]> => {
+    const group = `connect-${protocol}-${token}-${hasHold}`;
+    const beat = await joins[protocol]!(`token-of-the-${token}`, group);
+    expect(await beat()).toBe(true);
+    if (hasHold) await node.api.call('UpdateGroup', { group, hold: { topic: 'web', bytes: 1000 } }, asOwner);
+    return [await workerJoins(group), await beat()];
+  };
+  const kept = [ErrorCode.inconsistentGroupProtocol, true];
+  const outcomes = Object.keys(joins).map((protocol) =>
+    Promise.all([outcomeOf(protocol, 'reader'), outcomeOf(protocol, 'owner'), outcomeOf(protocol, 'reader', true)]),
+  );
+  expect(await Promise.all(outcomes)).toEqual(outcomes.map(() => [[ErrorCode.none, false], kept, kept]));
+
+  // Ids that are handed out and never used count as members.
+  const reader = await connect('token-of-the-reader');
+  const ask = (): Promise<unknown> => reader.call(joinGroup, joinRequest('connect-full'));
+  await Promise.all(Array.from({ length: classicGroupLimits.membersPerGroup }, ask));
+  expect(await ask()).toMatchObject({ errorCode: ErrorCode.groupMaxSizeReached });
+  expect(await workerJoins('connect-full')).toBe(ErrorCode.none);
 });
