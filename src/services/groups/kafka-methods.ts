@@ -66,8 +66,9 @@ export class KafkaMethods {
   async heartbeat(
     group: string,
     heartbeat: KafkaHeartbeat,
-    { caller, signal }: CallContext,
+    context: CallContext,
   ): Promise<KafkaAssignment | HeartbeatRefusal> {
+    const { caller, signal } = context;
     const { memberId: id, epoch, profile } = heartbeat;
     requireId('member_id', id);
     requireId('group.instance.id', heartbeat.instanceId ?? '');
@@ -80,6 +81,11 @@ export class KafkaMethods {
     const topics = this.#authorize(caller, state, group, heartbeat);
     const refusal = this.#refusalOf(group, { ...heartbeat, instanceId });
     if (refusal !== undefined || profile === undefined) return refusal ?? 'profile-missing';
+    if (known?.kafka?.isAway === true && known.kafka.profile === undefined) {
+      // The member has stopped reading. New leases fence the commits that it sent before the cluster started.
+      await coordinator.leave(group, id);
+      return this.heartbeat(group, heartbeat, context);
+    }
     const owned = known === undefined || epoch === 0 ? [] : heldLeases(state, group, known, heartbeat);
     if (owned === undefined) {
       await coordinator.leave(group, id);
@@ -183,8 +189,8 @@ export class KafkaMethods {
 }
 
 /**
- * Returns the leases that the member may be working on, or undefined if one has ended because the member did not give it up in
- * time. A consumer reports a shard only when it has taken it up, so those of the last response count too.
+ * Returns the leases that the member may be working on, or undefined if one has ended without its consent.
+ * A consumer reports a shard only when it has taken it up, so those of the last response count too.
  */
 function heldLeases(
   state: GroupsState,

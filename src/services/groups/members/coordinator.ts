@@ -23,7 +23,7 @@ export interface NativeCoordinatorParts {
   readonly stopIfBroken: (error: unknown) => void;
   /**
    * Whether this process has seen another node coordinate. If not, the cluster may have started from a backup. A Kafka consumer
-   * would not notice that, so it loses its leases and continues from the checkpoints.
+   * would not notice that, so it is fenced and continues from the checkpoints. It may be reading until it joins again.
    */
   readonly hasFollowed: () => boolean;
 }
@@ -224,7 +224,7 @@ export class NativeCoordinator {
     const nowMs = this.#parts.environment.clock.monotonicMs();
     for (const name of state.entries.groupNames()) {
       if (state.entries.group(name).lease.size > 0)
-        this.#start(name).group.adopt(state, nowMs, this.#parts.hasFollowed());
+        this.#start(name).group.adopt(state, nowMs, !this.#parts.hasFollowed());
     }
     return state;
   }

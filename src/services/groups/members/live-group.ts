@@ -63,7 +63,7 @@ export interface KafkaState {
   readonly profile: KafkaProfile | undefined;
   /** The streams of the last response. */
   told: ReadonlySet<string>;
-  /** A static member has stopped, and keeps its shards for its next run. */
+  /** The member is fenced, or is a static one that has stopped. Its shards wait until it joins again, or its session ends. */
   isAway: boolean;
 }
 
@@ -114,10 +114,10 @@ export class LiveGroup {
   }
 
   /** The owners that an earlier coordinator has stored get one session timeout to send a heartbeat. */
-  adopt(state: GroupsState, nowMs: number, withKafka: boolean): void {
+  adopt(state: GroupsState, nowMs: number, fencesKafka: boolean): void {
     for (const stream of state.entries.group(this.name).lease.keys()) {
       const lease = leaseOf(state, this.name, stream);
-      if (lease === undefined || (lease.kafka !== undefined && !withKafka)) continue;
+      if (lease === undefined) continue;
       const member = this.members.get(lease.member) ?? this.add(lease.member, lease.timeoutMs, nowMs);
       const topic = topicOfStream(stream);
       if (!member.topics.includes(topic)) member.topics = [...member.topics, topic].sort();
@@ -125,7 +125,7 @@ export class LiveGroup {
       if (lease.kafka === undefined) continue;
       const { instanceId, memberEpoch } = lease.kafka;
       const epoch = Math.max(memberEpoch, member.kafka?.epoch ?? 0);
-      member.kafka = { instanceId, epoch, profile: undefined, told: new Set(), isAway: false };
+      member.kafka = { instanceId, epoch, profile: undefined, told: new Set(), isAway: fencesKafka };
     }
   }
 
@@ -166,6 +166,7 @@ export class LiveGroup {
   /** Brings the stored leases as near to the assignment as is safe now. Returns whether that fitted one change. */
   rebalance(draft: GroupDraft, shards: KnownShards, nowMs: number): boolean {
     const { stored, state } = draft;
+    this.#removeLateConsumers(state, nowMs);
     this.#noteSubscriptions(draft, shards);
     this.#reassign(state, shards);
     for (const stream of this.#revoked.keys()) if (!stored.lease.has(stream)) this.#revoked.delete(stream);
@@ -208,6 +209,15 @@ export class LiveGroup {
 
   #readyMembers(): NativeMember[] {
     return [...this.members.values()].filter(({ isReady }) => isReady);
+  }
+
+  /** A Kafka consumer cannot be told that it has lost one shard, so it loses its membership, as in Kafka. */
+  #removeLateConsumers(state: GroupsState, nowMs: number): void {
+    for (const stream of this.#revoked.keys()) {
+      const lease = leaseOf(state, this.name, stream);
+      if (lease?.kafka === undefined || !this.#isGivenUp(stream, lease, nowMs)) continue;
+      if (this.members.get(lease.member)?.held.get(stream) === lease.generation) this.members.delete(lease.member);
+    }
   }
 
   /** The limits are checked in the change that stores the subscriptions, so members that join together cannot exceed them. */

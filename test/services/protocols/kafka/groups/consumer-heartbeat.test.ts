@@ -133,12 +133,15 @@ test('only a member of version 0 is told its id, because librdkafka would misrea
 });
 
 test('a member that keeps a partition beyond its rebalance timeout is fenced', async () => {
-  const { a, b } = await start(2);
+  const { client, a, b } = await start(2);
   await a.join({ rebalanceTimeoutMs: 1 });
   await a.gets(2);
   await b.join();
-  await b.gets(1);
-  expect(await a.beat()).toBe(ErrorCode.fencedMemberEpoch);
+  await expect.poll(async () => (await b.beat(), b.partitions)).not.toEqual([]);
+  expect((await describedGroup(client)).members, 'no partition has two owners').toMatchObject([{ memberId: 'b' }]);
+  expect([await a.commit(0, 1), await a.commit(1, 1), await a.beat()]).toEqual(
+    Array(3).fill(ErrorCode.unknownMemberId),
+  );
   await b.gets(2);
 });
 
@@ -279,7 +282,11 @@ test('members join again after the whole cluster has started, because it may hav
   const again = new Member(await (await startKafkaNode([], directory)).connect(), 'a');
   again.epoch = a.epoch;
   await expect.poll(() => again.commit(0, 1)).toBe(ErrorCode.unknownMemberId);
-  expect(await again.beat()).toBe(ErrorCode.unknownMemberId);
+  const other = new Member(again.client, 'b');
+  await other.join();
+  await other.beat({ memberEpoch: -1 });
+  expect(other.partitions, 'the owner may be reading until it learns that it is fenced').toEqual([]);
+  expect(await again.beat()).toBe(ErrorCode.fencedMemberEpoch);
   await again.join();
   await again.gets(1);
   expect(again.epoch).toBeGreaterThan(a.epoch);
