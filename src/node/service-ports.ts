@@ -77,6 +77,7 @@ export function kafkaCluster(
     addresses: kafkaAddresses,
     settings,
     silentNodes: () => view.silentNodes,
+    featureLevelOf: (nodeId) => view.presentNodes?.find(({ id }) => id === nodeId)?.featureLevel,
     placementOf: (stream) => {
       const { slotPartitions } = view;
       const partitionId = opened(slotPartitions[slotOf(stream, slotPartitions.length, crc32)]);

@@ -141,11 +141,15 @@ export class ConsumerMethods {
     // The member that reserves the group is in it already, so the guests cannot come back.
     if (reserves) await this.#coordination.expelGuests(group);
     return coordinator.change(group, signal, (draft) => {
-      if (coordinator.membersOf(group).length > 0)
-        throw groupInUse(group, 'has members of another protocol; stop them, or use another group');
+      if (this.#coordination.hasNativeMembers(group))
+        throw groupInUse(group, 'has native members; stop them, or use another group');
+      if (coordinator.membersOf(group).length > 0) {
+        const option = 'group.protocol=consumer (ServerSideBalancer in franz-go)';
+        throw groupInUse(group, `has members with ${option}; set that on all of its consumers, or on none`);
+      }
       if (isReserved(draft.stored)) requireOnName(caller, group);
       if (reserves) requireReservable(group, draft.stored);
-      const generation = draft.beginExternalGeneration(reserves);
+      const generation = draft.beginExternalGeneration(reserves ? { isReserved: true } : {});
       draft.requireCapacity();
       this.#expiry.noteUse(group);
       return generation;

@@ -95,7 +95,9 @@ export interface KafkaMembers {
   find(group: string, memberId: string, context: RequestContext): Promise<KafkaMember | undefined>;
   /** Returns undefined unless the group has such members. Permissions are not checked. */
   peek(group: string): KafkaGroup | undefined;
-  /** Returns what `peek` does, if the caller may read the members' topics. */
+  /** Returns the groups that have no members, and have last had such ones. Permissions are not checked. */
+  emptyGroups(context: RequestContext): Promise<ReadonlySet<string>>;
+  /** Returns what `peek` does, or one of the `emptyGroups`, if the caller may read the group's topics. */
   describe(group: string, context: RequestContext): Promise<KafkaGroup | undefined>;
   heartbeat(
     group: string,

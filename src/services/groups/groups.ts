@@ -152,6 +152,7 @@ export class GroupService implements NodeService<'GroupService'> {
       members: {
         find: (group, id, context) => this.#call('GroupHeartbeat', context, (call) => kafka.find(group, id, call)),
         peek: (group) => kafka.peek(group),
+        emptyGroups: (context) => this.#call('ListGroups', context, (call) => kafka.emptyGroups(call)),
         describe: (group, context) => this.#call('DescribeGroup', context, (call) => kafka.describe(group, call)),
         heartbeat: (group, heartbeat, context) =>
           this.#call('GroupHeartbeat', context, (call) => kafka.heartbeat(group, heartbeat, call)),

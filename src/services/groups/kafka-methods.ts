@@ -14,7 +14,7 @@ import type { ConsumerMethods } from './consumer-methods.js';
 import type { Coordination } from './coordination.js';
 import type { Expiry } from './expiry.js';
 import type { ExternalCommit, HeartbeatRefusal, KafkaAssignment, KafkaGroup, Shard } from './external-groups.js';
-import type { KafkaHeartbeat, KafkaIdentity, KafkaMember } from './external-groups.js';
+import type { KafkaHeartbeat, KafkaIdentity, KafkaMember, KafkaProfile } from './external-groups.js';
 import { isPresent, type KafkaState, type NativeMember } from './members/live-group.js';
 import { leaseOf, type GroupsState } from './table/draft.js';
 import { topicsOfGroup } from './table/group-entries.js';
@@ -58,9 +58,15 @@ export class KafkaMethods {
   async describe(group: string, context: CallContext): Promise<KafkaGroup | undefined> {
     requireGroupName(group);
     const state = await this.#coordination.read(context);
-    const described = this.peek(group);
+    const isEmpty = this.#isEmpty(state, group);
+    const described = isEmpty ? { isStable: true, members: [] } : this.peek(group);
     if (described !== undefined) requireToRead(context.caller, group, this.#coordination.view(state, group)?.topics);
     return described;
+  }
+
+  async emptyGroups(context: CallContext): Promise<Set<string>> {
+    const state = await this.#coordination.read(context);
+    return new Set(state.entries.groupNames().filter((group) => this.#isEmpty(state, group)));
   }
 
   async heartbeat(
@@ -93,7 +99,7 @@ export class KafkaMethods {
     }
     this.#expiry.noteUse(group);
     const told = known?.kafka?.told ?? new Set();
-    const kafka: KafkaState = { instanceId, epoch, profile, told, isAway: false };
+    const kafka: KafkaState = { instanceId, epoch, profile, bytes: bytesOf(profile), told, isAway: false };
     const session = { clientId: profile.clientId, timeoutMs: heartbeat.sessionTimeoutMs, waitMs: 0 };
     const renewal = { id, topics, owned, kafka, isFromNewest: false, isGuest: isGuestOf(caller, group), ...session };
     const { shards, state: newest } = await coordinator.heartbeat(group, renewal, state, signal);
@@ -153,6 +159,10 @@ export class KafkaMethods {
     return this.#consumers.store({ group, commits, admit: memberOf }, context);
   }
 
+  #isEmpty({ entries }: GroupsState, group: string): boolean {
+    return entries.group(group).generation.get('external')?.isEpoch === true && !this.#coordination.hasMembers(group);
+  }
+
   /** Returns the member's topics. @throws LogboomError PERMISSION_DENIED */
   #authorize(
     caller: Caller,
@@ -208,6 +218,13 @@ function heldLeases(
     if (epoch >= (lease.kafka?.memberEpoch ?? 0)) leases.push({ ...shardOf(stream), generation });
   }
   return leases;
+}
+
+/** A string takes about this much memory in addition to its characters. */
+const stringBytes = 32;
+
+function bytesOf({ topicNames, matches, pattern }: KafkaProfile): number {
+  return [...topicNames, ...matches, pattern].reduce((sum, text) => sum + stringBytes + text.length, 0);
 }
 
 function hasTarget({ held, kafka }: NativeMember, target: readonly string[]): boolean {

@@ -248,6 +248,8 @@ export class NativeCoordinator {
       requireCapacity('members', all, 1);
       requireCapacity('membersOfGroup', this.membersOf(name).length, 1);
     }
+    const addedBytes = (kafka?.bytes ?? 0) - (known?.kafka?.bytes ?? 0);
+    if (addedBytes > 0) requireCapacity('memberBytes', this.#kafkaBytes(), addedBytes);
     const isSame = known !== undefined && isDeepStrictEqual(known.topics, topics);
     if (!isSame) {
       const { entries } = state;
@@ -265,6 +267,13 @@ export class NativeCoordinator {
     Object.assign(member, { clientId, isFromNewest, timeoutMs, held, isGuest, kafka, ...heard });
     if (!isSame) Object.assign(member, { topics, isReady: false });
     return { running, member };
+  }
+
+  #kafkaBytes(): number {
+    let bytes = 0;
+    for (const { group } of this.#running.values())
+      for (const { kafka } of group.members.values()) bytes += kafka?.bytes ?? 0;
+    return bytes;
   }
 
   /** Refreshes the shards first, because a group that starts at the newest record needs their current ends. */

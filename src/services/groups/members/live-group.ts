@@ -61,6 +61,8 @@ export interface KafkaState {
   epoch: number;
   /** The profile is undefined while this coordinator knows the member only from its stored leases. */
   readonly profile: KafkaProfile | undefined;
+  /** An estimate of the memory that the profile takes. */
+  readonly bytes: number;
   /** The streams of the last response. */
   told: ReadonlySet<string>;
   /** The member is fenced, or is a static one that has stopped. Its shards wait until it joins again, or its session ends. */
@@ -125,7 +127,7 @@ export class LiveGroup {
       if (lease.kafka === undefined) continue;
       const { instanceId, memberEpoch } = lease.kafka;
       const epoch = Math.max(memberEpoch, member.kafka?.epoch ?? 0);
-      member.kafka = { instanceId, epoch, profile: undefined, told: new Set(), isAway: fencesKafka };
+      member.kafka = { instanceId, epoch, profile: undefined, bytes: 0, told: new Set(), isAway: fencesKafka };
     }
   }
 

@@ -4,7 +4,7 @@ import { assert } from '../../../lib/base/assert.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import { groupKeyOf, kinds, metadataBytesOf, topicsOfGroup } from './group-entries.js';
 import type { CommittedPosition, GroupGeneration, GroupEntries, GroupEntryKind, StoredLease } from './group-entries.js';
-import type { KafkaLease, StoredGroup, GroupTableValue, GroupTableValues } from './group-entries.js';
+import type { KafkaLease, NewestGeneration, StoredGroup, GroupTableValue, GroupTableValues } from './group-entries.js';
 import { requireCapacity } from './limits.js';
 
 export type GroupTable = SystemTable<GroupTableValue, GroupEntries>;
@@ -95,8 +95,10 @@ export class GroupDraft {
     );
     this.set('generation', 'native', generation, '');
     const lease = { member, timeoutMs, ...generation };
-    if (kafka !== undefined)
-      return this.set('lease', stream, { ...lease, kafka: { ...kafka, memberEpoch: this.beginExternalGeneration() } });
+    if (kafka !== undefined) {
+      const memberEpoch = this.beginExternalGeneration({ isEpoch: true });
+      return this.set('lease', stream, { ...lease, kafka: { ...kafka, memberEpoch } });
+    }
     assert(this.checkpoint(stream) !== undefined, () => `group ${this.name}: ${stream} is leased without a checkpoint`);
     this.set('lease', stream, lease);
     this.endExternalGeneration();
@@ -106,10 +108,10 @@ export class GroupDraft {
    * Picks a generation as `grant` does, but counts for each group separately, because Kafka's generations have few
    * bits. Members' epochs are such generations too.
    */
-  beginExternalGeneration(isReserved = false): number {
+  beginExternalGeneration(marks: Omit<NewestGeneration, keyof GroupGeneration>): number {
     const seconds = Math.min(Math.floor((this.nowUnixMs - externalClock.fromUnixMs) / 1000), externalClock.secondsMax);
     const next = Math.max(this.#newest('external', this.name) + 1, this.#newest('external', '') + 1, seconds);
-    this.set('generation', 'external', { ...this.#generation(next), ...(isReserved && { isReserved }) });
+    this.set('generation', 'external', { ...this.#generation(next), ...marks });
     return next;
   }
 

@@ -13,6 +13,8 @@ export const groupLimits = {
    * not.
    */
   subscriptions: 100_000,
+  /** The limit covers what the members of one of Kafka's protocols keep in the coordinator's memory, in all groups. */
+  memberBytes: 64 * 1024 * 1024,
   holds: 1000,
   /** The number of native members in all groups. */
   members: 10_000,
@@ -28,6 +30,7 @@ const limitNames: Readonly<Record<keyof typeof groupLimits, string>> = {
   checkpoints: 'checkpoints of consumer groups',
   metadataBytes: 'bytes of metadata in checkpoints',
   subscriptions: 'subscriptions of groups to topics',
+  memberBytes: "bytes in the subscriptions of Kafka's consumers",
   holds: 'retention holds',
   members: 'members of consumer groups',
   membersOfGroup: 'members of one group',

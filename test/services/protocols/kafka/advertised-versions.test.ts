@@ -1,9 +1,12 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { ClusterView } from '../../../../src/server/cluster/common/cluster-view.js';
+import { findCoordinatorHandler } from '../../../../src/services/protocols/kafka/groups/find-coordinator.js';
 import { consumerGroupHeartbeat } from '../../../../src/services/protocols/kafka/groups/messages.js';
 import { apiVersions } from '../../../../src/services/protocols/kafka/server/messages.js';
 import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
+import { FaultLog } from '../../../../src/services/protocols/kafka/wire/fault-log.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { startKafkaNode } from './support/kafka-node.js';
 
 test('the versions that librdkafka depends on are advertised, and transactions are not', async () => {
@@ -53,4 +56,27 @@ test('below feature level 6 only librdkafka finds the consumer protocol, is told
   expect(warn.mock.calls.filter(([message]) => String(message).includes('needs feature level 6'))).toHaveLength(1);
   level.mockRestore();
   await expect.poll(join).toBe(ErrorCode.none);
+});
+
+test('a node that sends librdkafka to a coordinator without the consumer protocol logs that once', async () => {
+  const warn = vi.fn();
+  const faults = new FaultLog({ clock: new ManualClock(), logger: { ...noLogger, warn } });
+  const find = (software: string, clientId: string, coordinatorLevel: number): Promise<unknown> => {
+    const parts = {
+      faults,
+      featureLevel: () => 5,
+      groups: { coordinator: async () => '2' },
+      brokers: { ofNode: async () => ({ id: 2, host: 'localhost', port: 1 }) },
+      cluster: { featureLevelOf: (nodeId: number) => (nodeId === 2 ? coordinatorLevel : 6) },
+    };
+    const call = { version: 2, software, clientId, host: 'h', context: {} };
+    return findCoordinatorHandler(parts as never).serve({ keyType: 0 }, call as never);
+  };
+  await find('librdkafka', 'served', 6);
+  await find('apache-kafka-java', 'java', 5);
+  await find('librdkafka', 'waits', 5);
+  expect(await find('librdkafka', 'waits', 5), 'a classic consumer goes on').toMatchObject({ nodeId: 2 });
+  expect(warn.mock.calls).toMatchObject([
+    [expect.stringContaining('node 2, is older than 0.6.0'), { clientId: 'waits' }],
+  ]);
 });

@@ -16,6 +16,8 @@ export interface KafkaCluster {
   readonly addresses: { own: string; others(): Promise<ReadonlyMap<number, string>> };
   /** Returns the nodes that this one is not connected to. */
   silentNodes(): readonly number[];
+  /** Returns the highest feature level that a node supports, or undefined if the node is unknown. */
+  featureLevelOf(nodeId: number): number | undefined;
   /** Returns the nodes that hold a stream, whether it exists or not. */
   placementOf(stream: string): { readonly leader: number | undefined; readonly replicas: readonly number[] };
 }

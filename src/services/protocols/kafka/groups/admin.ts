@@ -135,10 +135,12 @@ async function list(
     summaries.push(...page.groups);
     pageToken = page.nextPageToken;
   } while (pageToken !== '');
+  const empty = await parts.groups.members.emptyGroups(coordinator.bounded(context));
   const groups = summaries.map(({ name, protocol }) => {
     const listed = { groupId: name, protocolType: coordinator.find(name)?.protocolType ?? consumerProtocolType };
     const assigned = parts.groups.members.peek(name);
     if (assigned !== undefined) return { ...listed, groupState: stateOf(assigned), groupType: 'consumer' };
+    if (empty.has(name)) return { ...listed, groupState: 'Empty', groupType: 'consumer' };
     const isNative = protocol === GroupProtocol.GROUP_PROTOCOL_NATIVE;
     return {
       ...listed,

@@ -12,7 +12,10 @@ import { partitionsOf, topicIdsOf } from './topic-ids.js';
 
 type Description = NonNullable<ResponseInit<typeof consumerGroupDescribe>['groups']>[number];
 
-export const stateOf = ({ isStable }: KafkaGroup): string => (isStable ? 'Stable' : 'Reconciling');
+export function stateOf({ isStable, members }: KafkaGroup): string {
+  if (members.length === 0) return 'Empty';
+  return isStable ? 'Stable' : 'Reconciling';
+}
 
 export function consumerDescribeHandler(parts: KafkaParts, coordinator: ClassicCoordinator): Handler {
   return handler(consumerGroupDescribe, async ({ groupIds }, { context }) => ({
@@ -22,7 +25,7 @@ export function consumerDescribeHandler(parts: KafkaParts, coordinator: ClassicC
 
 async function describe(parts: KafkaParts, name: string, context: RequestContext): Promise<Description> {
   const group = await parts.groups.members.describe(name, context);
-  // Clients then ask with DescribeGroups, which knows the other groups and the empty ones.
+  // Clients then ask with DescribeGroups, which knows the other groups.
   if (group === undefined)
     return { errorCode: ErrorCode.groupIdNotFound, errorMessage: 'the group has no members of the consumer protocol' };
   const ids = await topicIdsOf(
@@ -30,7 +33,7 @@ async function describe(parts: KafkaParts, name: string, context: RequestContext
     group.members.flatMap(({ shards, target }) => [...shards, ...target]),
     context,
   );
-  const groupEpoch = Math.max(...group.members.map(({ epoch }) => epoch));
+  const groupEpoch = Math.max(0, ...group.members.map(({ epoch }) => epoch));
   return {
     groupState: stateOf(group),
     groupEpoch,

@@ -2,7 +2,6 @@
 import { randomUUID } from 'node:crypto';
 import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
-import { LogRate } from '../../../../lib/base/log-rate.js';
 import type { HeartbeatRefusal, KafkaProfile } from '../../../groups/external-groups.js';
 import { requireCapacity, requireTopicName } from '../../../groups/table/limits.js';
 import { ErrorCode, errorMessageOf, KafkaRefusal } from '../wire/error-codes.js';
@@ -40,14 +39,8 @@ const refusals: Readonly<Record<Exclude<HeartbeatRefusal, 'classic-members'>, re
   'native-members': [ErrorCode.groupIdNotFound, 'the group has native members; stop them, or use another group'],
 };
 
-/** librdkafka stops at these codes, and does not show the response's message. */
-const loggedCodes: readonly ErrorCode[] = [ErrorCode.groupIdNotFound, ErrorCode.unsupportedAssignor];
-const logIntervalMs = 10_000;
-
 export function consumerHeartbeatHandler(parts: KafkaParts, coordinator: ClassicCoordinator): Handler {
-  const { clock, logger } = parts.environment;
   const patterns = new TopicPatterns(parts);
-  const logRate = new LogRate(logIntervalMs);
   return handler(consumerGroupHeartbeat, async (request, call) => {
     try {
       coordinator.requireActive();
@@ -57,18 +50,8 @@ export function consumerHeartbeatHandler(parts: KafkaParts, coordinator: Classic
         : renew(parts, patterns, request, { ...call, context }));
     } catch (error) {
       const errorCode = groupErrorCode(parts, error);
-      const errorMessage = errorMessageOf(error);
-      const heldBack = loggedCodes.includes(errorCode) ? logRate.take(clock.monotonicMs()) : undefined;
-      if (heldBack !== undefined) {
-        const group = request.groupId.slice(0, classicGroupLimits.nameLength);
-        logger.warn('a Kafka consumer cannot join its group', {
-          group,
-          peer: call.host,
-          cause: errorMessage,
-          heldBack,
-        });
-      }
-      return { errorCode, errorMessage };
+      parts.faults.noteRefusedJoin(errorCode, error, request.groupId, call);
+      return { errorCode, errorMessage: errorMessageOf(error) };
     }
   });
 }

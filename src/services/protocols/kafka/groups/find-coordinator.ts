@@ -3,10 +3,11 @@
  * nothing about it.
  */
 import { LogboomError } from '../../../../lib/base/errors.js';
-import { requireFeatureLevel, secondFeatureLevel } from '../../../../lib/base/feature-level.js';
+import { requireFeatureLevel, secondFeatureLevel, sixthFeatureLevel } from '../../../../lib/base/feature-level.js';
+import type { KafkaClusterParts } from '../cluster/topics.js';
 import { ErrorCode, errorMessageOf } from '../wire/error-codes.js';
 import { missingFeatures } from '../wire/fault-log.js';
-import { handler, type Broker, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
+import { handler, isLibrdkafka, type Broker, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
 import { findCoordinator } from './messages.js';
 
 const keyTypes = { group: 0, transaction: 1, share: 2 };
@@ -22,14 +23,14 @@ export async function findBroker({ groups, brokers }: KafkaParts, signal: AbortS
   );
 }
 
-export function findCoordinatorHandler(parts: KafkaParts): Handler {
+export function findCoordinatorHandler(parts: KafkaClusterParts): Handler {
   return handler(findCoordinator, async ({ keyType, coordinatorKeys }, call) => {
     const found = await find(parts, keyType, call);
     return call.version < 4 ? found : { coordinators: coordinatorKeys.map((key) => ({ key, ...found })) };
   });
 }
 
-async function find(parts: KafkaParts, keyType: number, call: KafkaCall): Promise<object> {
+async function find(parts: KafkaClusterParts, keyType: number, call: KafkaCall): Promise<object> {
   if (keyType === keyTypes.transaction) {
     parts.faults.noteMissing('transactions', call);
     // librdkafka retries every code but those of authorization.
@@ -42,6 +43,14 @@ async function find(parts: KafkaParts, keyType: number, call: KafkaCall): Promis
   try {
     requireFeatureLevel('a consumer group', secondFeatureLevel, parts.featureLevel());
     const { id, host, port } = await findBroker(parts, call.context.signal);
+    // This request does not tell the client's protocol, and librdkafka sends no other to a coordinator that lacks its protocol.
+    if (isLibrdkafka(call.software) && (parts.cluster.featureLevelOf(id) ?? Infinity) < sixthFeatureLevel) {
+      const problem = `a Kafka client with group.protocol=consumer would wait, because the coordinator, node ${id}, is older than 0.6.0`;
+      parts.faults.warnOnce(
+        `${problem}; finish the upgrade and restart such clients, or set group.protocol=classic; see docs/read/groups.md#kafka-consumers`,
+        call,
+      );
+    }
     return { nodeId: id, host, port };
   } catch (error) {
     parts.faults.note(error, 'group');

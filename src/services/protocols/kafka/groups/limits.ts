@@ -1,4 +1,5 @@
 /** Limits of classic groups, whose members are kept in the coordinator's memory. */
+import { groupLimits } from '../../../groups/table/limits.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 
 export interface GroupLimits {
@@ -33,7 +34,7 @@ export const classicGroupLimits: GroupLimits = {
   topicsPerGroup: 1000,
   nameLength: 255,
   memberBytes: 256 * 1024,
-  bytes: 64 * 1024 * 1024,
+  bytes: groupLimits.memberBytes,
 };
 
 /** Counts the members and bytes of all groups of a coordinator. */

@@ -16,10 +16,11 @@ export function membershipHandlers(parts: KafkaParts, coordinator: ClassicCoordi
   const failed = (error: unknown): { errorCode: ErrorCode } => ({ errorCode: groupErrorCode(parts, error) });
   return [
     handler(joinGroup, (request, call) =>
-      join(parts, coordinator, request, call).catch((error: unknown) => ({
-        errorCode: groupErrorCode(parts, error, { GROUP_IN_USE: ErrorCode.inconsistentGroupProtocol }),
-        memberId: request.memberId,
-      })),
+      join(parts, coordinator, request, call).catch((error: unknown) => {
+        const errorCode = groupErrorCode(parts, error, { GROUP_IN_USE: ErrorCode.inconsistentGroupProtocol });
+        parts.faults.noteRefusedJoin(errorCode, error, request.groupId, call);
+        return { errorCode, memberId: request.memberId };
+      }),
     ),
     handler(syncGroup, (request, { context }) =>
       coordinator

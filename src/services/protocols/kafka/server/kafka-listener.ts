@@ -25,7 +25,7 @@ import { fetchHandler } from '../records/fetch.js';
 import { listOffsetsHandler } from '../records/list-offsets.js';
 import { initProducerIdHandler, produceHandler } from '../records/produce.js';
 import { FaultLog } from '../wire/fault-log.js';
-import type { Handler, KafkaParts } from '../wire/handler.js';
+import type { Handler } from '../wire/handler.js';
 import { withAuthorizedOperations } from './authorized-operations.js';
 import { KafkaMetrics } from './kafka-metrics.js';
 import { shareGroupHandler } from './missing-features.js';
@@ -59,7 +59,7 @@ function allHandlers(parts: KafkaClusterParts): Handler[] {
 }
 
 /** These handlers serve Kafka's consumer groups and their offsets. */
-function groupHandlers(parts: KafkaParts): Handler[] {
+function groupHandlers(parts: KafkaClusterParts): Handler[] {
   const coordinator = new ClassicCoordinator({
     clock: parts.environment.clock,
     logger: parts.environment.logger,

@@ -9,7 +9,7 @@ import { digestOf, probeName } from '../cluster/address-probe.js';
 import { consumerGroupHeartbeat } from '../groups/messages.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import { readRequestFrame, responseFrame, sized, type RequestFrame } from '../wire/frames.js';
-import { handler, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
+import { handler, isLibrdkafka, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
 import { ResponseQueue, type EncodedResponse } from './response-queue.js';
 import { KafkaFrameReader, type KafkaFrame } from './frame-reader.js';
 import { apiVersions } from './messages.js';
@@ -201,7 +201,7 @@ export class KafkaSession {
 
   #versions(errorCode: ErrorCode): ResponseInit<typeof apiVersions> {
     // If librdkafka misses the heartbeat once, it says nothing and never sends one. After a refusal it tries again.
-    const neededKey = /rdkafka|confluent-kafka/.test(this.#software) ? consumerGroupHeartbeat.key : undefined;
+    const neededKey = isLibrdkafka(this.#software) ? consumerGroupHeartbeat.key : undefined;
     const apiKeys = this.#handlers
       .filter(({ api }) => this.#hasLevelOf(api) || api.key === neededKey)
       .map(({ api: { key, versions } }) => ({ apiKey: key, minVersion: versions[0], maxVersion: versions[1] }))

@@ -1,9 +1,9 @@
 /**
- * Logs the node's own faults, and requests for the features that it lacks. Clients retry the former in silence, and most responses
+ * Logs the node's own faults, refused joins, and requests for the features that it lacks. Clients retry the first in silence, and most responses
  * have no field for a message.
  */
 import { LogRate } from '../../../../lib/base/log-rate.js';
-import { isInternal, type ErrorScope } from './error-codes.js';
+import { ErrorCode, errorMessageOf, isInternal, type ErrorScope } from './error-codes.js';
 import type { Environment } from '../../../../lib/base/ports/environment.js';
 
 const logIntervalMs = 10_000;
@@ -17,6 +17,15 @@ export const missingFeatures = {
 
 export type MissingFeature = keyof typeof missingFeatures;
 
+/** JoinGroup has no field for the cause of these codes. librdkafka does not show a heartbeat's, and franz-go changes its protocol. */
+const lastingRefusals: readonly ErrorCode[] = [
+  ErrorCode.groupIdNotFound,
+  ErrorCode.groupMaxSizeReached,
+  ErrorCode.inconsistentGroupProtocol,
+  ErrorCode.unsupportedAssignor,
+  ErrorCode.unsupportedVersion,
+];
+
 interface Client {
   readonly clientId: string;
   readonly software: string;
@@ -26,6 +35,7 @@ interface Client {
 export class FaultLog {
   readonly #environment: Pick<Environment, 'clock' | 'logger'>;
   readonly #rate = new LogRate(logIntervalMs);
+  readonly #joinRate = new LogRate(logIntervalMs);
   readonly #toldOf = new Set<string>();
   /** Clients choose their ids, so those beyond the remembered ones must not flood the log. */
   readonly #furtherClientsRate = new LogRate(logIntervalMs);
@@ -42,11 +52,26 @@ export class FaultLog {
     if (heldBack !== undefined) logger.error('a Kafka request failed with an unexpected error', { error, heldBack });
   }
 
-  /** Logs the request once for each client, which is known by its host and its id. */
-  noteMissing(feature: MissingFeature, { clientId, software, host }: Client): void {
+  noteMissing(feature: MissingFeature, client: Client): void {
+    const message = `a Kafka client was refused: ${missingFeatures[feature]}; see docs/send/kafka.md#supported-requests`;
+    this.warnOnce(message, client);
+  }
+
+  /** Takes any failure of a request that joins a group, and ignores those that pass by themselves. */
+  noteRefusedJoin(code: ErrorCode, error: unknown, group: string, client: Client): void {
+    if (!lastingRefusals.includes(code)) return;
+    const { clock, logger } = this.#environment;
+    const heldBack = this.#joinRate.take(clock.monotonicMs());
+    if (heldBack === undefined) return;
+    const fields = { group: group.slice(0, 255), peer: client.host, cause: errorMessageOf(error), heldBack };
+    logger.warn('a Kafka consumer cannot join its group', fields);
+  }
+
+  /** Logs the message once for each client, which is known by its host and its id. */
+  warnOnce(message: string, { clientId, software, host }: Client): void {
     const { clock, logger } = this.#environment;
     const client = { host, clientId: clientId.slice(0, 200), software: software.slice(0, 200) };
-    const key = `${feature} ${host} ${client.clientId}`;
+    const key = `${message} ${host} ${client.clientId}`;
     if (this.#toldOf.has(key)) return;
     if (this.#toldOf.size >= rememberedClientsMax) {
       if (this.#furtherClientsRate.take(clock.monotonicMs()) === undefined) return;
@@ -54,9 +79,6 @@ export class FaultLog {
       this.#toldOf.delete(oldest);
     }
     this.#toldOf.add(key);
-    logger.warn(
-      `a Kafka client was refused: ${missingFeatures[feature]}; see docs/send/kafka.md#supported-requests`,
-      client,
-    );
+    logger.warn(message, client);
   }
 }

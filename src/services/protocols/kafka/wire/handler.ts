@@ -60,6 +60,8 @@ export interface KafkaCall {
   afterSent(callback: () => void): void;
 }
 
+export const isLibrdkafka = (software: string): boolean => /rdkafka|confluent-kafka/.test(software);
+
 export interface Handler {
   readonly api: AnyApi;
   readonly serve: (request: unknown, call: KafkaCall) => Promise<unknown>;

@@ -1,8 +1,10 @@
 /** The consumer protocol (KIP-848), request by request. Real clients are in third-party/kafka-consumer-protocol. */
 import { isDeepStrictEqual } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { noLogger } from '../../../../../src/lib/base/ports/logger.js';
 import { UserRegexp } from '../../../../../src/lib/parsers/pattern.js';
 import { GroupProtocol } from '../../../../../src/lib/proto/generated/logboom/v1/groups.js';
+import { groupLimits } from '../../../../../src/services/groups/table/limits.js';
 import { metadata } from '../../../../../src/services/protocols/kafka/cluster/messages.js';
 import {
   consumerGroupDescribe,
@@ -63,8 +65,13 @@ class Member {
   }
 }
 
-async function start(shards: number): Promise<KafkaNode & { client: KafkaClient; a: Member; b: Member }> {
-  const started = await startKafkaNode();
+async function start(
+  shards: number,
+  warn = vi.fn(),
+): Promise<KafkaNode & { client: KafkaClient; a: Member; b: Member }> {
+  const started = await startKafkaNode([], undefined, {
+    logger: { ...noLogger, warn, child: () => ({ ...noLogger, warn }) },
+  });
   await started.node.api.call('CreateTopic', { name: 'web', shards }, {});
   const client = await started.connect();
   return { ...started, client, a: new Member(client, 'a'), b: new Member(client, 'b') };
@@ -248,16 +255,22 @@ test('a group changes its protocol only while it is empty, and keeps its offsets
   await expect(node.api.call('ResetGroup', { group: 'g', seq: 0 }, {})).rejects.toMatchObject(inUse);
   await a.commit(0, 0);
   await a.beat({ memberEpoch: -1 });
+  const listed = async (): Promise<unknown> => (await client.call(listGroups, {})).groups;
+  expect(await listed()).toMatchObject([{ groupState: 'Empty', groupType: 'consumer' }]);
+  expect(await describedGroup(client)).toMatchObject({ errorCode: ErrorCode.none, groupState: 'Empty', members: [] });
 
   await node.api.call('GroupHeartbeat', native, {});
   expect(await a.join()).toBe(ErrorCode.groupIdNotFound);
   await node.api.call('LeaveGroup', native, {});
-  await joinAlone(client, 'g', [{ topic: 'web', shard: 0 }]);
+  const last = await joinAlone(client, 'g', [{ topic: 'web', shard: 0 }]);
   expect(await committed(client, 'g')).toEqual([['web', 0, 0, '']]);
+  await client.call(leaveGroup, { groupId: 'g', members: [last] });
+  expect(await listed()).toMatchObject([{ groupState: 'Empty', groupType: 'classic' }]);
 });
 
-test('a classic consumer that tries to join does not make the commits of the members fail', async () => {
-  const { connect, a } = await start(1);
+test('a classic consumer that tries to join is logged, and does not make the commits of the members fail', async () => {
+  const warn = vi.fn();
+  const { connect, a } = await start(1, warn);
   await a.join();
   await a.gets(1);
   const classic = await connect();
@@ -265,6 +278,20 @@ test('a classic consumer that tries to join does not make the commits of the mem
   void classic.call(joinGroup, joinRequest('g'), 3).then(({ errorCode }) => refusals.push(errorCode));
   while (refusals.length === 0) expect(await a.commit(0, 0)).toBe(ErrorCode.none);
   expect(refusals).toEqual([ErrorCode.inconsistentGroupProtocol]);
+  expect(JSON.stringify(warn.mock.calls)).toMatch(/cannot join its group.*has members with group.protocol=consumer/);
+});
+
+test('the subscriptions of all groups share one limit, which a member frees when it leaves', async () => {
+  const { client, a, b } = await start(1);
+  const { memberBytes } = groupLimits;
+  Object.assign(groupLimits, { memberBytes: 1000 });
+  onTestFinished(() => void Object.assign(groupLimits, { memberBytes }));
+  const large = { subscribedTopicNames: ['x'.repeat(200), 'y'.repeat(200)], subscribedTopicRegex: 'z'.repeat(200) };
+  expect([await a.join(large), await a.beat(large)]).toEqual([ErrorCode.none, ErrorCode.none]);
+  expect(await new Member(client, 'c').join({ ...large, groupId: 'other' })).toBe(ErrorCode.groupMaxSizeReached);
+  expect([await b.join(), await b.beat(large)]).toEqual([ErrorCode.none, ErrorCode.groupMaxSizeReached]);
+  await a.beat({ memberEpoch: -1 });
+  expect(await b.beat(large)).toBe(ErrorCode.none);
 });
 
 test('range is refused where it would promise the same partitions of several topics', async () => {
