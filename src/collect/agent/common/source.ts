@@ -61,6 +61,8 @@ export type SliceOutcome = 'more' | 'idle' | 'ended';
 export interface AgentSource {
   /** An id that is stable across runs, pipelines and topics, such as `file:/var/log/app.log`. */
   readonly id: string;
+  /** Whether a checkpoint without records is sent immediately. That of another source may wait for company. */
+  readonly isUrgent?: boolean;
   /**
    * Runs before the first `read`, with an empty `saved` for a new source. Delivery calls it again if records that were
    * read were not stored. The source then rewinds, and keeps its files open.

@@ -50,7 +50,8 @@ export class ContainerCollector implements SourceCollector<ContainersPipeline> {
   readonly #lists = new Map<string, ReadonlySet<string>>();
   #pipelines: readonly ContainersPipeline[] = [];
   #runtimes: Runtime[] = [];
-  #downtime: { readonly pipeline: ContainersPipeline; readonly handle: SourceHandle } | undefined;
+  #downtime:
+    { readonly pipeline: ContainersPipeline; readonly source: Downtime; readonly handle: SourceHandle } | undefined;
   #settledAtMs = -Infinity;
   readonly #applying = new Semaphore(1);
 
@@ -177,12 +178,15 @@ export class ContainerCollector implements SourceCollector<ContainersPipeline> {
 
   #onSourceChange(tracked: Tracked): void {
     const { container, output, files } = tracked;
-    if (this.#draining.get(container.key) === tracked && output?.isClosed !== false && !files) {
+    const isDrained = this.#draining.get(container.key) === tracked && output?.isClosed !== false && !files;
+    if (isDrained) {
       this.#draining.delete(container.key);
       const successor = this.#tracked.get(container.key);
       if (successor) this.#route(successor, false);
     }
-    if (container.key.startsWith(dockerKeyPrefix)) this.#downtime?.handle.wake();
+    if (!container.key.startsWith(dockerKeyPrefix)) return;
+    if (isDrained || output?.isStored) this.#downtime?.source.account(container.key);
+    this.#downtime?.handle.wake();
   }
 
   #onListed(prefix: string, keys: ReadonlySet<string>): void {
@@ -297,17 +301,21 @@ export class ContainerCollector implements SourceCollector<ContainersPipeline> {
     const source = new Downtime({
       pipeline: pipeline.name,
       labels: this.#parts.labels,
-      missedSince: (timeMs) => this.#missedSince(docker, timeMs),
+      missedSince: (timeMs, isAccounted) => this.#missedSince(docker, timeMs, isAccounted),
       isCaughtUp: () =>
         this.#lists.has(dockerKeyPrefix) &&
         [...this.#tracked, ...this.#draining].every(
           ([key, { output }]) => !key.startsWith(dockerKeyPrefix) || !output || output.isStored || output.isClosed,
         ),
     });
-    this.#downtime = { pipeline, handle: this.#parts.registry.add(source, pipeline.topic) };
+    this.#downtime = { pipeline, source, handle: this.#parts.registry.add(source, pipeline.topic) };
   }
 
-  async #missedSince(docker: Docker, timeMs: number): Promise<Loss[] | undefined> {
+  async #missedSince(
+    docker: Docker,
+    timeMs: number,
+    isAccounted: (key: string) => boolean,
+  ): Promise<Loss[] | undefined> {
     const untilMs = docker.followedSinceMs;
     if (untilMs === undefined || !this.#lists.has(dockerKeyPrefix)) return undefined;
     const events = timeMs < untilMs ? await docker.eventsBetween(timeMs, untilMs) : [];
@@ -317,7 +325,7 @@ export class ContainerCollector implements SourceCollector<ContainersPipeline> {
         .map(({ Actor: actor }) => [dockerKeyPrefix + actor.ID, actor]),
     );
     const losses = [...started]
-      .filter(([key]) => this.#isGone(key))
+      .filter(([key]) => this.#isGone(key) && !isAccounted(key))
       .flatMap(([, actor]) => this.#lossesOfMissed(...describeActor(actor)));
     if (timeMs < untilMs && (await docker.hasDroppedEvents(timeMs)))
       losses.push({ labels: this.#parts.labels, cause: 'deleted', bytes: 0, detail: droppedEventsDetail });

@@ -193,13 +193,15 @@ export class Feed implements SourceHandle, Schedulable {
     const hasEnded = outcome === 'ended';
     const checkpoint = hasEnded ? noCheckpoint : new Map(source.checkpoint());
     const { position } = this.#restored;
+    // A kill before the final slice is stored makes the next run report that the source vanished, perhaps unread.
+    const isUrgent = hasEnded || source.isUrgent || (records !== undefined && source.stored !== undefined);
     const bytes = lane.commit({
       id: source.id,
       records,
       valueBytes,
       position: { generation: position.generation, hasEnded, checkpoint },
       after: this.#record(losses.splice(0)),
-      batching: records !== undefined && source.stored !== undefined && source !== ledger ? 'urgent' : 'batched',
+      batching: isUrgent && source !== ledger ? 'urgent' : 'batched',
       onStored: (recordCount) => {
         positions.acknowledge(position, checkpoint);
         this.#acknowledged(recordCount, valueBytes, hasEnded ? undefined : checkpoint);

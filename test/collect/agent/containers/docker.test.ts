@@ -1,6 +1,6 @@
 import { appendFileSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { encodeOrigin, withOrigin } from '../../../../src/collect/agent/containers/origin.js';
 import { dockerLine } from './mock-engine.js';
 import { pipelineTo, withEngine } from './test-agent.js';
@@ -296,6 +296,35 @@ describe('while the agent is down', () => {
     await agent.start(pipeline);
     await expect.poll(agent.texts).toEqual(['one', 'three']);
     expect(agent.registry.losses).toMatchObject([{ cause, labels: { container: 'app' } }]);
+  });
+
+  test('a container came and went, and the ledger names it, but none that was read to its end before', async () => {
+    const { engine, agent } = await withEngine();
+    const { registry } = agent;
+    const pipelines = [await pipelineTo('jobs', { include: { names: ['job*'] } }), await pipelineTo('slow')];
+    // The time up to which all containers are accounted for stands still while one has no checkpoint.
+    const add = registry.add.bind(registry);
+    const slow = vi.spyOn(registry, 'add').mockImplementation((source, topic) => {
+      return topic === 'slow' ? { wake: () => {}, remove: () => source.close() } : add(source, topic);
+    });
+    await agent.start(...pipelines);
+    await expect.poll(() => registry.checkpoints.size).toBe(1);
+    engine.run('app');
+    await expect.poll(() => slow.mock.calls.map(([, topic]) => topic)).toContain('slow');
+    const job = engine.run('job-read');
+    engine.print(job, 'line');
+    await expect.poll(agent.texts).toEqual(['line']);
+    engine.remove(job);
+    await expect.poll(agent.remembered).toEqual([]);
+    await registry.idle();
+    await agent.kill();
+    engine.remove(engine.run('job-missed'));
+    const removedAtMs = Date.now();
+    await expect.poll(() => Date.now()).toBeGreaterThan(removedAtMs + 1);
+
+    await agent.start(...pipelines);
+    await expect.poll(() => registry.losses.length).toBeGreaterThan(0);
+    expect(registry.losses.map(({ labels }) => labels['container'])).toEqual(['job-missed']);
   });
 
   test('the health checks from before a stop make no entry in the ledger', async () => {

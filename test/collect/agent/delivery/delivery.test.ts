@@ -62,6 +62,24 @@ describe('turns', () => {
     world.kill();
   });
 
+  test('an urgent checkpoint and a final slice do not wait for company, so a kill soon after loses neither', async () => {
+    const world = new World();
+    const delivery = await world.start();
+    const [ending, urgent] = [new LineLog('ending').write(1), new LineLog('urgent').write(1)];
+    ending.addTo(delivery, 'a');
+    const source = Object.assign(urgent.addTo(delivery, 'b'), { isUrgent: true });
+    await world.until(() => world.records.length === 2);
+    ending.delete();
+    source.position = 7;
+    urgent.wake();
+    await world.pass(200);
+    world.kill();
+    const next = await world.start();
+    expect([...(await world.during(next.saved('a'))).keys()]).toEqual([]);
+    expect(String((await world.during(next.saved('b'))).get('urgent')?.get('position'))).toBe('7');
+    world.kill();
+  });
+
   test("a source that had only the local copy is closed with the server's checkpoint", async () => {
     const world = new World();
     const log = new LineLog('app').write(5);
