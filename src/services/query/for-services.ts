@@ -5,7 +5,7 @@
 export type { ShardName } from './common/joint-seqs.js';
 export { localShard } from './common/local-shard.js';
 export { inErasureMode, inLokiMode, isLokiMode } from './common/modes.js';
-export { hasOlderNodes, type QueryParts } from './common/parts.js';
+export { hasOlderNodes, lowestNodeLevel, type QueryParts } from './common/parts.js';
 export type { Peers } from './common/peers.js';
 export type { SearchIndex } from './common/segments.js';
 export { isRemoteAt, lostGap, remoteWorkOf, type LocalShard } from './common/shard-search.js';
@@ -21,7 +21,7 @@ export { decodeTailToken, encodeTailToken, type TailPosition } from './fan-out/t
 export { withTimeLimit } from './fan-out/time-limit.js';
 export { acceptCodecs, sliceOf } from './follow/pages.js';
 export { firstUnseenSeq, isUndone, lastAppendBefore, pageTokenAt } from './follow/positions.js';
-export { fifthLevelSyntaxIn } from './language/new-syntax.js';
+export { newSyntaxIn } from './language/new-syntax.js';
 export { formatQuery } from './logql/format.js';
 export { isErrorLabel } from './pipeline/stage.js';
 export { exponential, templateTextOf } from './pipeline/templates/values.js';

@@ -2,7 +2,7 @@
  * Tasks in the query pool and the SQL engine import this file, to parse queries and evaluate them over records. The
  * node's main thread may import only its types.
  */
-export { fifthLevelSyntaxIn } from './language/new-syntax.js';
+export { newSyntaxIn, type NewSyntax } from './language/new-syntax.js';
 export { formatQuery } from './logql/format.js';
 export { parseQuery } from './logql/parse.js';
 export { tokenize } from './logql/tokens.js';

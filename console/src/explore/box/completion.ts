@@ -42,7 +42,8 @@ export function completionsOf(text: string, word: Word, candidates: readonly str
     .sort((a, b) => placeIn(a) - placeIn(b))
     .slice(0, shownMax)
     .map((label) => {
-      const value = /^\w[\w./@-]*$/.test(label) ? label : JSON.stringify(label);
+      // Without quotes, `10.0.0.0/8` would be a range of addresses.
+      const value = /^(?!(?:\d+\.){3}\d+[/-])\w[\w./@-]*$/.test(label) ? label : JSON.stringify(label);
       const before = text.slice(0, word.start) + (isName ? `${label}:` : `${value} `);
       return { label, kind: isName ? 'field' : 'value', text: before + text.slice(word.end), caret: before.length };
     });

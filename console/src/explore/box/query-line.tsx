@@ -16,6 +16,8 @@ const examples = [
   ['status>=500 took>1.5s', 'numbers, durations and sizes'],
   ['level>=warn', 'this level or a worse one'],
   ['host:web-* user:*', 'any text in place of *'],
+  ['src:10.0.0.0/8', 'an address in this network'],
+  ['user:"" -_exists_:id', 'an empty value, and a missing field'],
   ['sum(rate({} [1m]))', 'LogQL, for lines or a chart'],
 ] as const;
 

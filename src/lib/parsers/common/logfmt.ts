@@ -15,16 +15,18 @@ const escapes: ReadonlyMap<string, string> = new Map(
  */
 type Mode = 'strict' | 'skipping' | 'lenient';
 
-/** The pairs of a line that have a value. */
+/** The pairs of a line that have a value, or with `keepsEmpty` an `=`. */
 export class LogfmtPairs {
   count = 0;
   bytes: Buffer = Buffer.alloc(0);
   readonly #mode: Mode;
+  readonly #keepsEmpty: boolean;
   /** Each pair has three offsets: the start of the key, the place of `=`, and the end of the value with its quote. */
   readonly #places: number[] = [];
 
-  constructor(mode: Mode) {
+  constructor(mode: Mode, keepsEmpty = false) {
     this.#mode = mode;
+    this.#keepsEmpty = keepsEmpty;
   }
 
   /** Returns the problem of the first malformed pair. The mode `skipping` may overlook one. */
@@ -48,7 +50,7 @@ export class LogfmtPairs {
           while (at < end && bytes[at] === equals) at = endOfWord(bytes, at + 1, end);
       }
       if (isQuoted || at === end || (bytes[at] as number) <= space) {
-        if (at - keyEnd > (isQuoted ? 3 : 1)) this.#add(keyStart, keyEnd, at);
+        if (at - keyEnd > (this.#keepsEmpty ? 0 : isQuoted ? 3 : 1)) this.#add(keyStart, keyEnd, at);
         // A word without a value is a sign of prose, in which one search for `=` costs less than reading each word.
         else if (at === keyEnd && this.#mode === 'skipping') at = startOfNextPair(bytes, at, end);
         continue;

@@ -35,8 +35,8 @@ export interface RuleAnalysis extends RulePlan {
   readonly firesOnSilence?: boolean;
   /** Whether a label filter tests the line, which release 0.3.0 cannot parse. */
   readonly hasLineCondition?: boolean;
-  /** If the query has syntax that release 0.4.0 cannot parse, an error describes it in these words. */
-  readonly fifthLevelSyntax?: string | undefined;
+  /** This is set if the query has syntax that an earlier release cannot parse. */
+  readonly newSyntax?: { readonly name: string; readonly level: number } | undefined;
 }
 
 /** The position before the record `seq` of the stream that had this epoch. */

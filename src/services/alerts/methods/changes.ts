@@ -1,5 +1,5 @@
 /** Implements ApplyRuleGroups and DeleteRuleGroups, on the node that leads `@alerts`. */
-import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
+import { fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import { requireNameLevel } from '../../../lib/base/stream-name.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
@@ -33,9 +33,9 @@ export async function applyRuleGroups(
   const groups = await planGroups(parts, { namespace, groups: given }, context);
   if (groups.some(({ analyses }) => analyses.some(({ hasLineCondition }) => hasLineCondition)))
     requireFeatureLevel('a rule with __line__ in a label filter', fourthFeatureLevel, parts.featureLevel());
-  for (const { fifthLevelSyntax } of groups.flatMap(({ analyses }) => analyses))
-    if (fifthLevelSyntax !== undefined)
-      requireFeatureLevel(`a rule with ${fifthLevelSyntax}`, fifthFeatureLevel, parts.featureLevel());
+  for (const { newSyntax } of groups.flatMap(({ analyses }) => analyses))
+    if (newSyntax !== undefined)
+      requireFeatureLevel(`a rule with ${newSyntax.name}`, newSyntax.level, parts.featureLevel());
   for (const topic of groups.flatMap(({ analyses }) => analyses.flatMap(({ topics }) => topics)))
     requireNameLevel(topic, parts.featureLevel());
   if (given.some(({ rules }) => rules.some(({ record }) => record)))

@@ -4,7 +4,7 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { topicLabel } from '../../query/common/records.js';
-import { errorLabel, fifthLevelSyntaxIn, formatQuery, lineFiltersIn } from '../../query/for-tasks.js';
+import { errorLabel, newSyntaxIn, formatQuery, lineFiltersIn } from '../../query/for-tasks.js';
 import { leavesOf, type LogQuery, type MetricQuery } from '../../query/for-any-thread.js';
 import { namedByLogs, planTask } from '../../query/for-query-worker.js';
 import { cutText } from '../common/labels.js';
@@ -52,7 +52,7 @@ function planOf(expr: string): RuleAnalysis {
     hasLineCondition: logs
       .flatMap(({ stages }) => stages)
       .some((stage) => stage.type === 'label-filter' && lineFiltersIn(stage).length > 0),
-    fifthLevelSyntax: fifthLevelSyntaxIn(query),
+    newSyntax: newSyntaxIn(query),
   };
 }
 

@@ -5,12 +5,7 @@ import type { StreamsStateMachine } from '../../../core/streams/index.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { invalidField, isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
-import {
-  fifthFeatureLevel,
-  fourthFeatureLevel,
-  requireFeatureLevel,
-  sixthFeatureLevel,
-} from '../../../lib/base/feature-level.js';
+import { fourthFeatureLevel, requireFeatureLevel, sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { auditTopics, topicOfStream } from '../../../lib/base/shards.js';
 import type { Init } from '../../../lib/proto/codec.js';
@@ -22,9 +17,10 @@ import { callLeaderOf, type CallContext, type PassSharing } from '../../../serve
 import { anyone, type Caller } from '../../../server/auth/authenticator.js';
 import {
   decodeTailToken,
-  fifthLevelSyntaxIn,
   formatQuery,
   hasOlderNodes,
+  lowestNodeLevel,
+  newSyntaxIn,
   inErasureMode,
   inLokiMode,
   isLokiMode,
@@ -97,10 +93,10 @@ function machineOf({ services }: QueryParts, stream: string): StreamsStateMachin
 
 /** The node that leads a shard searches it, and leaders move. */
 function requireExactNodes({ cluster }: QueryParts, query: LogQuery): void {
-  const syntax = fifthLevelSyntaxIn(query);
-  if (syntax !== undefined && hasOlderNodes({ cluster }))
-    requireFeatureLevel(`an erasure with ${syntax}`, fifthFeatureLevel, cluster.featureLevel());
-  const isOlder = cluster.nodes.known.some(({ id }) => cluster.levelOfNode(id) < fourthFeatureLevel);
+  const syntax = newSyntaxIn(query);
+  if (syntax !== undefined && lowestNodeLevel({ cluster }) < syntax.level)
+    requireFeatureLevel(`an erasure with ${syntax.name}`, syntax.level, cluster.featureLevel());
+  const isOlder = lowestNodeLevel({ cluster }) < fourthFeatureLevel;
   if (!isOlder || !isMisreadByOlderNodes(query)) return;
   const what = 'an erasure that compares numbers, or filters on the result of a stage that can fail,';
   requireFeatureLevel(what, fourthFeatureLevel, cluster.featureLevel());

@@ -36,7 +36,7 @@ function filtersForValues(stage: Stage): LineFilter[] {
 
 /** A record that passes the filter has one text of each group. */
 function requiredTexts(filter: LabelFilter): string[][] {
-  if (filter.type === 'field') return filter.isNegated ? [] : requiredTexts(filter.test);
+  if (filter.type === 'field') return filter.isNegated || filter.test.type !== 'text' ? [] : requiredTexts(filter.test);
   if (!('left' in filter)) return isEquality(filter) && !isErrorLabel(filter.name) ? [[filter.value]] : [];
   const left = requiredTexts(filter.left);
   const right = requiredTexts(filter.right);

@@ -5,7 +5,7 @@
 import * as z from 'zod';
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { fifthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
+import { requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { shardName } from '../../../lib/base/shards.js';
@@ -71,9 +71,9 @@ export class Creation {
     const { location } = requested;
     stores.resolve(location);
     const syntax = await writers.check(requested.spec, signal);
-    // A node of 0.4.0 could not parse the filter, so the shards that it leads would stall.
+    // An older node could not parse the filter, so the shards that it leads would stall.
     if (syntax !== undefined)
-      requireFeatureLevel(`an export with ${syntax}`, fifthFeatureLevel, this.#parts.featureLevel());
+      requireFeatureLevel(`an export with ${syntax.name}`, syntax.level, this.#parts.featureLevel());
     requireCreatable(await table.read(signal), requested);
     const starts = await this.#starts(requested.topic, how.fromNewest, signal);
     const id = nextIdentity(environment.random);

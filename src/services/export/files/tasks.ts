@@ -5,7 +5,7 @@ import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { labelName, type SeqRange } from '../../query/common/records.js';
-import { fifthLevelSyntaxIn, pipelineOf, queryOf } from '../../query/for-tasks.js';
+import { newSyntaxIn, pipelineOf, queryOf, type NewSyntax } from '../../query/for-tasks.js';
 import { packBatches, unpackBatches, type PackedBatches } from '../../query/for-any-thread.js';
 import { queryOfFilter, exportRowsOf } from './from-batches.js';
 import type { FilePiece } from './index-entry.js';
@@ -24,7 +24,7 @@ async function formatOf({ format }: FileSpec): Promise<RowFormat> {
   return (await import('./text.js'))[format === 'csv' ? 'csv' : 'jsonLines'];
 }
 
-function checkSpec({ format, compression, filter, fields }: FileSpec): string | undefined {
+function checkSpec({ format, compression, filter, fields }: FileSpec): NewSyntax | undefined {
   if (!compressionsOf[format].includes(compression)) {
     const known = compressionsOf[format].join(', ');
     throw invalidField('compression', `The format ${format} has no compression ${compression}. Use one of ${known}.`);
@@ -52,10 +52,10 @@ function checkSpec({ format, compression, filter, fields }: FileSpec): string | 
   }
   const query = queryOfFilter(filter);
   pipelineOf(query);
-  return fifthLevelSyntaxIn(queryOf(query));
+  return newSyntaxIn(queryOf(query));
 }
 
-export const checkTask: Task<FileSpec, string | undefined> = { name: 'check-file-spec', run: checkSpec };
+export const checkTask: Task<FileSpec, NewSyntax | undefined> = { name: 'check-file-spec', run: checkSpec };
 
 interface EncodeInput {
   readonly spec: FileSpec;

@@ -4,6 +4,7 @@
  */
 import type { QueryBatch, SeqRange } from '../../query/common/records.js';
 import type { StreamFork } from '../../../core/streams/index.js';
+import type { NewSyntax } from '../../query/for-tasks.js';
 import type { FilePiece } from './index-entry.js';
 
 export type FileFormat = 'parquet' | 'csv' | 'json';
@@ -77,11 +78,11 @@ export interface LastRow {
 
 export interface ExportFileWriters {
   /**
-   * If the filter has syntax that needs feature level 5, an error describes it in these words.
+   * Returns the filter's syntax that needs a feature level, if it has any.
    *
    * @throws LogboomError INVALID_ARGUMENT, QUERY_INVALID, QUERY_NOT_SUPPORTED for a spec that cannot be written
    */
-  check(spec: FileSpec, signal?: AbortSignal): Promise<string | undefined>;
+  check(spec: FileSpec, signal?: AbortSignal): Promise<NewSyntax | undefined>;
   open(spec: FileSpec, shard: FileShard, fromSeq: number, signal?: AbortSignal): ExportFileWriter;
   /** Decodes a stored piece, and returns its last row below `toSeq`, if there is one. */
   lastRow(

@@ -3,6 +3,7 @@ import { assert } from '../../../lib/base/assert.js';
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryBatch } from '../../query/common/records.js';
 import { packBatches, unpackBatches } from '../../query/for-any-thread.js';
+import type { NewSyntax } from '../../query/for-tasks.js';
 import { encodeIndexEntry, indexVersion, type FilePiece } from './index-entry.js';
 import { indexName } from './names.js';
 import type * as tasks from './tasks.js';
@@ -35,7 +36,7 @@ export class PooledFileWriters implements ExportFileWriters {
     this.#pieceBytes = pieceBytes;
   }
 
-  check(spec: FileSpec, signal?: AbortSignal): Promise<string | undefined> {
+  check(spec: FileSpec, signal?: AbortSignal): Promise<NewSyntax | undefined> {
     return this.#workers.run(checkTask, spec, [], signal);
   }
 

@@ -103,10 +103,12 @@ function compileFieldTest(
   { open, failed, spare }: Readonly<Record<'open' | 'failed' | 'spare', number>>,
 ): ColumnStep {
   const origins = originsOf(field);
-  // An erasure must miss no value, so it relies only on the records themselves.
-  if (origins === undefined || isErasureMode(place.text)) return (rows, run) => rows.change(run, open, unsure);
+  const { test } = field;
+  // An erasure must miss no value, so it relies only on the records themselves. Columns have no empty values.
+  if (origins === undefined || isErasureMode(place.text) || test.type === 'empty')
+    return (rows, run) => rows.change(run, open, unsure);
   const { label, attribute, displaced, json, logfmt } = origins;
-  const passes = compileValueTest(field.test, place);
+  const passes = compileValueTest(test, place);
   const [matched, unmatched] = field.isNegated ? [failed, spare] : [spare, failed];
 
   const condition = conditionOfField(field, place);
@@ -121,7 +123,7 @@ function compileFieldTest(
   };
 
   const moveMatched = ({ column, isDoubtful, valuesOf, isSingle }: FieldOrigin): ColumnStep => {
-    const quickTest = quickTestOf(field.test, isSingle);
+    const quickTest = quickTestOf(test, isSingle);
     const stateOf = (isMatch: boolean): number => (isMatch ? (isDoubtful ? unsure : matched) : open);
     let last = { text: '', state: open };
     const ofText = (text: string): number => {

@@ -43,8 +43,21 @@ export interface FieldName {
 export interface FieldCondition extends FieldName {
   readonly type: 'field';
   readonly isNegated: boolean;
-  /** The operator is none of `!=` and `!~`. */
-  readonly test: ({ readonly type: 'text' } & Matcher) | QuantityFilter;
+  /** The test is never a negated one, such as `!=`. */
+  readonly test: ({ readonly type: 'text' } & Matcher) | QuantityFilter | IpFilter | EmptyTest;
+}
+
+/** This filter is written `name = ip("10.0.0.0/8")`. */
+export interface IpFilter {
+  readonly type: 'ip';
+  readonly name: string;
+  readonly isNegated: boolean;
+  readonly network: string;
+}
+
+/** `field("a") = empty()` asks for an empty value, which every other test takes for a missing one. */
+interface EmptyTest {
+  readonly type: 'empty';
 }
 
 export type LabelFilter =
@@ -52,8 +65,7 @@ export type LabelFilter =
   | QuantityFilter
   | LineCondition
   | FieldCondition
-  /** This filter is written `name = ip("10.0.0.0/8")`. */
-  | { readonly type: 'ip'; readonly name: string; readonly isNegated: boolean; readonly network: string }
+  | IpFilter
   | { readonly type: 'and' | 'or'; readonly left: LabelFilter; readonly right: LabelFilter };
 
 /** `name="expression"` after `json` or `logfmt`; a bare name is its own expression. */

@@ -1,5 +1,6 @@
 /** Tells LogQL from a search, and compiles the latter. */
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
+import { sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { OtherMeaning } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { invalidQuery } from '../common/errors.js';
 import { rangeFunctions } from '../logql/words.js';
@@ -37,10 +38,10 @@ export const treeOf = (terms: readonly Term[]): SearchTree =>
 
 /**
  * @param prefersLogql whether arithmetic such as `502` or `2026-01-31` is LogQL, and not text
- * @param hasOlderNodes as in `toLogql`
+ * @param nodeLevel the feature level of the oldest node that may have to answer
  * @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED
  */
-export function compileText(text: string, prefersLogql = false, hasOlderNodes = false): CompiledText {
+export function compileText(text: string, prefersLogql = false, nodeLevel = sixthFeatureLevel): CompiledText {
   const start = text.replace(/^(\s*#.*\n)*\s*/, '').slice(0, 2000);
   const prefix = bareStage.test(start) ? '{}' : '';
   const isMeant = logqlStarts.some((form) => form.test(start)) || (prefersLogql && start === '');
@@ -54,8 +55,8 @@ export function compileText(text: string, prefersLogql = false, hasOlderNodes = 
       if (isMeant) throw prefix === '' ? error : withoutPrefix(error, text, prefix);
     }
   }
-  const terms = parseSearch(text, hasOlderNodes);
-  const translation = toLogql(treeOf(terms), hasOlderNodes);
+  const terms = parseSearch(text, nodeLevel);
+  const translation = toLogql(treeOf(terms), nodeLevel);
   try {
     pipelineOf(translation.query);
   } catch (error) {
@@ -63,7 +64,7 @@ export function compileText(text: string, prefersLogql = false, hasOlderNodes = 
     const problem = `The search exceeds a limit of LogQL, in which it runs. ${problemOf(error)}`;
     throw invalidQuery(text, 0, `${problem} If it is a pasted line, put it in quotes.`);
   }
-  return { mode: 'search', ...translation, otherMeanings: otherMeaningsOf(text, terms, hasOlderNodes) };
+  return { mode: 'search', ...translation, otherMeanings: otherMeaningsOf(text, terms, nodeLevel) };
 }
 
 const problemOf = ({ message }: LogboomError): string => message.slice(message.indexOf(': ') + 2);
@@ -75,13 +76,11 @@ function withoutPrefix(error: LogboomError, text: string, prefix: string): Logbo
 }
 
 /** Finds what else a search may mean: its syntax may be pasted text, and a text may be meant as an exclusion. */
-function otherMeaningsOf(search: string, terms: readonly Term[], hasOlderNodes: boolean): OtherMeaning[] {
-  return [asText(search, terms, hasOlderNodes), asExclusion(search, hasOlderNodes)].filter(
-    (each) => each !== undefined,
-  );
+function otherMeaningsOf(search: string, terms: readonly Term[], nodeLevel: number): OtherMeaning[] {
+  return [asText(search, terms, nodeLevel), asExclusion(search, nodeLevel)].filter((each) => each !== undefined);
 }
 
-function asText(search: string, terms: readonly Term[], hasOlderNodes: boolean): OtherMeaning | undefined {
+function asText(search: string, terms: readonly Term[], nodeLevel: number): OtherMeaning | undefined {
   // The quotes around the whole may be the user's, and those within it the line's.
   const text = search.trim().replace(/^"([^]+)"$/, '$1');
   const term = terms.find(({ tree }) => !findsText(tree, text));
@@ -91,7 +90,7 @@ function asText(search: string, terms: readonly Term[], hasOlderNodes: boolean):
   return {
     message: `${excerpt(written)} is read ${readingOf(term, written)}, so lines that have it as text may be missing.`,
     search: phraseOf(text),
-    missedQuery: toLogql(joined('and', [textOf(text), not(joined('and', trees))]), hasOlderNodes).query,
+    missedQuery: toLogql(joined('and', [textOf(text), not(joined('and', trees))]), nodeLevel).query,
   };
 }
 
@@ -102,8 +101,8 @@ function readingOf({ tree, field }: Term, written: string): string {
 }
 
 /** Lines often have `-1` and `NOT FOUND`, so those are text. */
-function asExclusion(search: string, hasOlderNodes: boolean): OtherMeaning | undefined {
-  for (const { kind, start, end } of searchTokensOf(search, hasOlderNodes)) {
+function asExclusion(search: string, nodeLevel: number): OtherMeaning | undefined {
+  for (const { kind, start, end } of searchTokensOf(search, nodeLevel)) {
     const [written, sign = ''] = /^(-(?![->])(?=\S*[\p{L}\d])|NOT )\S+/u.exec(search.slice(start, end + 20)) ?? [];
     if (kind !== 'term' || written === undefined) continue;
     return {

@@ -18,13 +18,13 @@ export function withLineTests(tree: SearchTree): SearchTree {
   if (tree.type === 'and' && tree.parts.some(({ type }) => type === 'pair')) return tree;
   if ('parts' in tree) return joined(tree.type, tree.parts.map(withLineTests));
   if (tree.type !== 'field' || 'unit' in tree) return tree;
-  const pattern = tree.operator === '=' ? literalPattern(tree.value) : tree.value;
+  const pattern = tree.operator === '=~' ? tree.value : literalPattern(tree.value);
   const isWholeLine = inLine(`(?s)^(?:${pattern})$`);
   if (tree.name === lineName) return isWholeLine;
   if (!isLineName(tree.name)) return tree;
   const isWrapper = wrapperNames.includes(tree.name);
   // A line that is an object of JSON shows by its own keys whether it has the field.
-  if (tree.value === '') return isWrapper ? joined('and', [tree, isObject]) : tree;
+  if (tree.value === '' && tree.operator !== 'empty') return isWrapper ? joined('and', [tree, isObject]) : tree;
   const isMissing: FieldTest = { ...tree, operator: '=', value: '' };
   return joined('or', [tree, joined('and', [isMissing, isWholeLine, ...(isWrapper ? [] : [not(isObject)])])]);
 }

@@ -10,7 +10,7 @@ import {
 } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { Direction } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import type { CallContext, ServiceMethods } from '../../../server/api/index.js';
-import { hasOlderNodes, type QueryParts } from '../common/parts.js';
+import { lowestNodeLevel, type QueryParts } from '../common/parts.js';
 import type { EncodedHit } from '../common/records.js';
 import type { QueryRuns } from '../fan-out/fan-out.js';
 import { logPage } from '../fan-out/log-page.js';
@@ -40,7 +40,7 @@ export function languageMethods(
 ): Pick<ServiceMethods<'QueryService'>, 'compileSearch' | 'explainEmptySearch'> {
   return {
     compileSearch: (request, { signal }) =>
-      parts.workers.run(compileTask, { ...request, hasOlderNodes: hasOlderNodes(parts) }, [], signal, new FairShare()),
+      parts.workers.run(compileTask, { ...request, nodeLevel: lowestNodeLevel(parts) }, [], signal, new FairShare()),
     explainEmptySearch: (request, context) => new EmptySearch(parts, runs, request, context).explain(),
   };
 }
@@ -64,7 +64,7 @@ class EmptySearch {
   async explain(): Promise<Explanation> {
     const { search, filters } = this.#request;
     if (filters.length > filtersMax) throw invalidField('filters', `has more than ${filtersMax} items`);
-    const input = { search, hasOlderNodes: hasOlderNodes(this.#parts) };
+    const input = { search, nodeLevel: lowestNodeLevel(this.#parts) };
     const plan = await this.#parts.workers.run(stepsTask, input, [], this.#context.signal);
     if (plan === undefined) return unknown;
     const { query, steps } = plan;
@@ -143,7 +143,7 @@ class EmptySearch {
       // A view is copied, because it would send its whole buffer to the worker.
       const job = {
         search,
-        hasOlderNodes: hasOlderNodes(this.#parts),
+        nodeLevel: lowestNodeLevel(this.#parts),
         step,
         sample: hits.map(({ bytes }) => new Uint8Array(bytes)),
       };

@@ -50,7 +50,7 @@ function namedByLog({ selector, stages }: LogQuery): NamedTopics {
 
 function matchersIn(filter: LabelFilter): Matcher[] {
   if ('left' in filter) return [...matchersIn(filter.left), ...matchersIn(filter.right)];
-  if (filter.type === 'field') return filter.isNegated ? [] : matchersIn(filter.test);
+  if (filter.type === 'field') return filter.isNegated || filter.test.type !== 'text' ? [] : matchersIn(filter.test);
   return filter.type === 'text' ? [filter] : [];
 }
 

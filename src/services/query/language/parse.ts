@@ -1,4 +1,5 @@
 /** Parses a search. NOT binds most tightly, then AND or a space, then OR. */
+import { sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import { invalidQuery } from '../common/errors.js';
 import { joined, not, textOf, type SearchTree, type WrittenField } from './terms.js';
 import { searchTokensOf, unpairedParenthesis, type SearchToken, type Span } from './tokens.js';
@@ -13,20 +14,17 @@ export interface Term extends Span {
 const limits = { characters: 32 * 1024, depth: 16 };
 
 /** @throws LogboomError QUERY_INVALID */
-export function parseSearch(text: string, hasOlderNodes = false): Term[] {
+export function parseSearch(text: string, nodeLevel = sixthFeatureLevel): Term[] {
   if (text.length > limits.characters)
     throw invalidQuery(text, 0, `The search is longer than ${limits.characters} characters. Shorten it.`);
   if (['', '*'].includes(text.trim())) return [];
   const selector = /^\s*\{\s*[\w.]+=[\w.*/-]+(?:, *[\w.]+=[\w.*/-]+)*\s*\}(?=\s|$)/.exec(text)?.[0];
-  if (selector === undefined) return new Parser(text, searchTokensOf(text, hasOlderNodes)).terms();
+  if (selector === undefined) return new Parser(text, searchTokensOf(text, nodeLevel)).terms();
   // `{service=checkout}` is either a selector without its quotes, or part of a line.
   const { tree } = merged('and', parseSearch(selector.replaceAll(/[{,}]/g, ' ').replaceAll('=', '==')));
   const span = { start: selector.indexOf('{'), end: selector.length };
   const first = { kind: 'term', ...span, tree: joined('or', [tree, textOf(selector.trim())]) } as const;
-  return new Parser(text, [
-    first,
-    ...searchTokensOf(text, hasOlderNodes).filter(({ start }) => start >= span.end),
-  ]).terms();
+  return new Parser(text, [first, ...searchTokensOf(text, nodeLevel).filter(({ start }) => start >= span.end)]).terms();
 }
 
 const merged = (type: 'and' | 'or', terms: readonly Term[]): Term => ({

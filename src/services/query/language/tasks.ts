@@ -7,6 +7,7 @@ import { Hit } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { detectedLevelLabel, isBeyondAscii, labelName } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import { formatQuery } from '../logql/format.js';
+import { isAddressRange } from '../pipeline/ip.js';
 import { logQueryOf } from '../pipeline/query-cache.js';
 import { compileText, treeOf, type CompiledText } from './compile.js';
 import { isLineName } from './line-names.js';
@@ -19,13 +20,13 @@ import type { Span } from './tokens.js';
 
 interface SearchInput {
   readonly search: string;
-  /** A node of 0.4.0 may have to answer, as `toLogql` describes. */
-  readonly hasOlderNodes: boolean;
+  /** The feature level of the oldest node that may have to answer. */
+  readonly nodeLevel: number;
 }
 
 export const compileTask: Task<SearchInput & { readonly preferLogql: boolean }, CompiledText> = {
   name: 'compile-search',
-  run: ({ search, preferLogql, hasOlderNodes }) => compileText(search, preferLogql, hasOlderNodes),
+  run: ({ search, preferLogql, nodeLevel }) => compileText(search, preferLogql, nodeLevel),
 };
 
 /** A term of a search, or a matcher or a filter of LogQL. */
@@ -39,13 +40,12 @@ export interface Step extends Span {
 /** A metric query has no steps, and the result is undefined. */
 export const stepsTask: Task<SearchInput, { readonly query: string; readonly steps: Step[] } | undefined> = {
   name: 'search-steps',
-  run({ search, hasOlderNodes }) {
-    const { mode, query } = compileText(search, false, hasOlderNodes);
+  run({ search, nodeLevel }) {
+    const { mode, query } = compileText(search, false, nodeLevel);
     if (mode === 'metric') return undefined;
     return {
       query,
-      steps:
-        mode === 'search' ? stepsOfSearch(search, hasOlderNodes) : stepsOfLogql(query, query.length - search.length),
+      steps: mode === 'search' ? stepsOfSearch(search, nodeLevel) : stepsOfLogql(query, query.length - search.length),
     };
   },
 };
@@ -55,9 +55,9 @@ const nameOf = ({ name }: WrittenField): string => (isLevelName(name) ? detected
 /** Returns the LogQL names under which a hit may show the field. */
 const labelNamesOf = (field: WrittenField): string[] => [nameOf(field), ...namesFor(field.name).slice(1)];
 
-function stepsOfSearch(search: string, hasOlderNodes: boolean): Step[] {
-  const terms = parseSearch(search, hasOlderNodes);
-  const queryOfFirst = (count: number): string => toLogql(treeOf(terms.slice(0, count)), hasOlderNodes).query;
+function stepsOfSearch(search: string, nodeLevel: number): Step[] {
+  const terms = parseSearch(search, nodeLevel);
+  const queryOfFirst = (count: number): string => toLogql(treeOf(terms.slice(0, count)), nodeLevel).query;
   return terms.map(({ start, end, field }, at) => {
     const before = `${queryOfFirst(at)} ${parserStages}`;
     const sampleQueries =
@@ -95,9 +95,9 @@ const valuesShownMax = 6;
 export const adviceTask: Task<SearchInput & { readonly step: number; readonly sample: readonly Uint8Array[] }, Advice> =
   {
     name: 'search-advice',
-    run({ search, hasOlderNodes, step, sample }) {
-      if (compileText(search, false, hasOlderNodes).mode !== 'search') return { remark: '', guesses: [] };
-      const parsed = parseSearch(search, hasOlderNodes);
+    run({ search, nodeLevel, step, sample }) {
+      if (compileText(search, false, nodeLevel).mode !== 'search') return { remark: '', guesses: [] };
+      const parsed = parseSearch(search, nodeLevel);
       const { start, end, field } = parsed[step] as Term;
       const written = search.slice(start, end);
       const { remark, terms } = field === undefined ? { remark: '', terms: [] } : adviceOnField(field, written, sample);
@@ -109,7 +109,7 @@ export const adviceTask: Task<SearchInput & { readonly step: number; readonly sa
         quoted(search),
       ];
       const others = [...new Set(searches)].filter((each) => each !== search);
-      return { remark, guesses: others.flatMap((each) => guessOf(each, hasOlderNodes)) };
+      return { remark, guesses: others.flatMap((each) => guessOf(each, nodeLevel)) };
     },
   };
 
@@ -125,9 +125,9 @@ const inOurSyntax = (search: string): string =>
     .replaceAll(/(?<=^|\s)'([^']+)'(?=\s|$)/g, '"$1"')
     .replaceAll(/(?<=[:=]\d)xx\b/gi, '*');
 
-function guessOf(search: string, hasOlderNodes: boolean): Advice['guesses'] {
+function guessOf(search: string, nodeLevel: number): Advice['guesses'] {
   try {
-    const { mode, query } = compileText(search, false, hasOlderNodes);
+    const { mode, query } = compileText(search, false, nodeLevel);
     return mode === 'search' ? [{ search, query }] : [];
   } catch (error) {
     if (isLogboomError(error)) return [];
@@ -135,7 +135,8 @@ function guessOf(search: string, hasOlderNodes: boolean): Advice['guesses'] {
   }
 }
 
-const valueText = (value: string): string => (/^[\w./@-]+$/.test(value) ? value : JSON.stringify(value));
+const valueText = (value: string): string =>
+  /^[\w./@-]+$/.test(value) && !isAddressRange(value) ? value : JSON.stringify(value);
 
 function adviceOnField(
   field: WrittenField,

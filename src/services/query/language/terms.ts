@@ -1,13 +1,19 @@
 /** The tree of a search, and the meaning of a single term such as `status>=500`. */
+import { sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import { spellings } from '../../../lib/parsers/level.js';
 import { detectedLevelLabel, topicLabel } from '../common/records.js';
 import type { QuantityFilter } from '../common/syntax.js';
+import { isReservedName } from '../pipeline/field-filter.js';
+import { isAddressRange } from '../pipeline/ip.js';
 
 export type Unit = QuantityFilter['type'];
 export type Ordering = '>' | '>=' | '<' | '<=';
 
+/** `=` with an empty value asks for a record without a value, and `empty` for one whose value is empty. */
+type ValueOperator = '=' | '=~' | 'ip' | 'empty';
+
 export type FieldTest = { readonly type: 'field'; readonly name: string; readonly value: string } & (
-  { readonly operator: '=' | '=~' } | { readonly operator: Ordering; readonly unit: Unit }
+  { readonly operator: ValueOperator } | { readonly operator: Ordering; readonly unit: Unit }
 );
 
 export type SearchTree =
@@ -73,7 +79,7 @@ const otherNames: ReadonlyMap<string, readonly string[]> = new Map([
 
 export const namesFor = (name: string): string[] => [name, ...(otherNames.get(name) ?? [])];
 
-/** Lucene writes `_exists_:user` for `user:*`. */
+/** As in Lucene, `_exists_:user` finds the field with any value. Unlike `user:*`, that includes an empty one. */
 const existsName = '_exists_';
 
 const quantities: readonly (readonly [Unit, RegExp])[] = [
@@ -83,13 +89,21 @@ const quantities: readonly (readonly [Unit, RegExp])[] = [
 ];
 
 /** Returns undefined if the operator orders, and the value has no order. */
-export function fieldTreeOf(field: WrittenField): SearchTree | undefined {
+export function fieldTreeOf(field: WrittenField, nodeLevel: number): SearchTree | undefined {
   const { name, operator, value } = field;
-  if (name === existsName && operator === ':')
-    return fieldTreeOf({ name: value, operator, value: '*', isQuoted: false });
+  if (name === existsName && operator === ':') {
+    const hasValue = fieldTreeOf({ name: value, operator, value: '*', isQuoted: false }, nodeLevel) as SearchTree;
+    return hasNewTests(value, nodeLevel) ? joined('or', [hasValue, testOf(value, 'empty', '')]) : hasValue;
+  }
   const isLevel = isLevelName(name);
   const signed = (tree: SearchTree): SearchTree => (operator.startsWith('!') ? not(tree) : tree);
   if (operator.endsWith('~')) return signed(matching(isLevel ? detectedLevelLabel : name, value));
+  if (hasNewTests(name, nodeLevel)) {
+    // `user=""` and `user!=""` keep the meaning that they have in LogQL.
+    if (operator === ':' && value === '') return testOf(name, 'empty', '');
+    if (/^(?::|!?=)$/.test(operator) && !field.isQuoted && isAddressRange(value))
+      return signed(testOf(name, 'ip', value));
+  }
   const ordering = /[<>]=?/.exec(operator)?.[0] as Ordering | undefined;
   if (ordering === undefined) return signed(isLevel ? levelEquality(field) : equality(field));
   const unit = quantities.find(([, form]) => form.test(value))?.[0];
@@ -100,13 +114,18 @@ export function fieldTreeOf(field: WrittenField): SearchTree | undefined {
   return matching(detectedLevelLabel, wanted.join('|'));
 }
 
+/** A node of 0.5.0 lacks `ip()` and `empty()` for fields, so beside one a term means what it did in that release. */
+const hasNewTests = (name: string, nodeLevel: number): boolean =>
+  nodeLevel >= sixthFeatureLevel && !isReservedName(name) && !isLevelName(name);
+
 /** The second name counts only where the first is missing, so a record has one value. */
-function testOf(written: string, operator: '=' | '=~', value: string): SearchTree {
+function testOf(written: string, operator: ValueOperator, value: string): SearchTree {
   const [name = written, other] = namesFor(written);
   const test: FieldTest = { type: 'field', name, operator, value };
   if (other === undefined) return test;
   const isMissing: FieldTest = { ...test, operator: '=', value: '' };
-  const ofFirst = operator === '=' && value !== '' ? test : joined('and', [not(isMissing), test]);
+  const mayPassMissing = operator === '=~' || (operator === '=' && value === '');
+  const ofFirst = mayPassMissing ? joined('and', [not(isMissing), test]) : test;
   return joined('or', [ofFirst, joined('and', [isMissing, { ...test, name: other }])]);
 }
 

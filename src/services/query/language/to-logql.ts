@@ -32,8 +32,9 @@ const convertible: Readonly<Record<Unit, string>> = {
 const isLabel = (name: string, hasOlderNodes: boolean): boolean =>
   isAlwaysSet(name) || name.endsWith(extractedSuffix) || hasOlderNodes;
 
-/** @param hasOlderNodes whether a node of 0.4.0 may have to answer. It lacks `field()` and `plain`. */
-export function toLogql(search: SearchTree, hasOlderNodes = false): Translation {
+/** @param nodeLevel that of the oldest node that may have to answer. A node of 0.4.0 lacks `field()` and `plain`. */
+export function toLogql(search: SearchTree, nodeLevel: number): Translation {
+  const hasOlderNodes = nodeLevel < fifthFeatureLevel;
   const tree = withNegatedLeaves(withLineTests(hasOlderNodes ? withoutLinePairs(search) : search));
   const selector: string[] = [];
   const lineFilters: string[] = [];
@@ -109,6 +110,8 @@ function fieldConditionOf(test: FieldTest, hasOlderNodes: boolean, isNegated: bo
   const asLabel = isLabel(test.name, hasOlderNodes);
   const matches = isNegated ? '!~' : '=~';
   const name = asLabel ? labelName(test.name) : `field(${quoted(test.name)})`;
+  if (test.operator === 'ip' || test.operator === 'empty')
+    return `${name} ${isNegated ? '!=' : '='} ${test.operator}(${test.operator === 'ip' ? quoted(test.value) : ''})`;
   if (!('unit' in test)) {
     // The parser of JSON does not see through colour codes, so the test for an object must not.
     const scope = hasOlderNodes || test === isObject ? 'decoded' : 'plain decoded';
@@ -170,10 +173,13 @@ function operandOf(tests: readonly TextTest[], hasOlderNodes: boolean): string {
 const partsOf = (test: TextTest): string[] =>
   'hasWildcards' in test ? test.value.split('*').filter(Boolean) : [test.value];
 
-/** The pair `id=5` is in `(id=5)`, `--id=5` and `id=5.`, but not in `user-id=5`, `id=50` or `id=5.1`. */
+/** A value ends at these characters. Beyond ASCII, they are all punctuation and spaces. */
+const valueEnd = String.raw`[\s,;&|"')\]}<>]|[^\P{P}\x00-\x7f]|[\xa0\x{2000}-\x{200a}\x{202f}\x{3000}｜＜＞]`;
+
+/** The pair `id=5` is in `(id=5)`, `--id=5`, `id=5.` and `id=5。`, but not in `user-id=5`, `id=50` or `id=5.1`. */
 function patternOf(test: TextTest): string {
   const text = partsOf(test)
     .map(literalPattern)
     .join(String.raw`\S*`);
-  return test.type === 'text' ? `(?i)${text}` : String.raw`(^|[^\w.-])-*${text}[.:!?]*($|[\s,;&|"')\]}<>])`;
+  return test.type === 'text' ? `(?i)${text}` : String.raw`(^|[^\w.-])-*${text}[.:!?]*($|${valueEnd})`;
 }

@@ -2,7 +2,9 @@
  * Cuts a search into terms, operators and parentheses. People paste parts of lines, so whatever is not clearly syntax is
  * text, and a term that may be either a field or text finds both.
  */
+import { fifthFeatureLevel } from '../../../lib/base/feature-level.js';
 import { invalidQuery } from '../common/errors.js';
+import { isAddressRange } from '../pipeline/ip.js';
 import { compileRegexp } from '../pipeline/regexp/regexp.js';
 import { compilationOf } from '../pipeline/stage.js';
 import { phraseEndsIn, startsWithJsonKey } from './quotes.js';
@@ -66,11 +68,11 @@ const syntaxes = {
 const parenthesesAndQuotes = /[()]|(?<=^|[\s(:=~-])(?:"(?:\\"|[^"])*"|[“„][^“”]*[”“])(?=[\s)]|$)|(?<=^|[\s(-])"/g;
 
 /** @throws LogboomError QUERY_INVALID */
-export const searchTokensOf = (text: string, hasOlderNodes = false): SearchToken[] =>
-  new Scanner(text, hasOlderNodes).tokens();
+export const searchTokensOf = (text: string, nodeLevel: number): SearchToken[] => new Scanner(text, nodeLevel).tokens();
 
 class Scanner {
   readonly #text: string;
+  readonly #nodeLevel: number;
   readonly #syntax: typeof syntaxes.current;
   /** The offsets of the parentheses that group. Those of `foo(bar)` and `(*Server).Serve` do not. */
   readonly #grouping = new Set<number>();
@@ -83,9 +85,10 @@ class Scanner {
   /** Each open group has an entry, which within `name:(a OR b)` is that name and operator. */
   readonly #lists: (Pick<WrittenField, 'name' | 'operator'> | undefined)[] = [];
 
-  constructor(text: string, hasOlderNodes: boolean) {
+  constructor(text: string, nodeLevel: number) {
+    this.#nodeLevel = nodeLevel;
     this.#text = text;
-    this.#syntax = hasOlderNodes ? syntaxes.older : syntaxes.current;
+    this.#syntax = nodeLevel < fifthFeatureLevel ? syntaxes.older : syntaxes.current;
     const opens = (at: number): boolean => this.#syntax.beforeGroup.test(text.slice(Math.max(0, at - 256), at));
     const closes = (at: number): boolean => /^\)+(?:\s|$|(?:AND|OR)\b)/.test(text.slice(at, at + 256));
     const open: number[] = [];
@@ -170,7 +173,7 @@ class Scanner {
     const { end, value, isQuoted } = this.#valueAt(start + head.length, 'quotedValue');
     const word = this.#textAt(start);
     const field = { name: bareName ?? quotedName, operator, value, isQuoted };
-    const tree = fieldTreeOf(field);
+    const tree = fieldTreeOf(field, this.#nodeLevel);
     if (tree === undefined || word.end > end) return word;
     const asText = word.end === end ? word.tree : textOf(this.#text.slice(start, end));
     return { kind: 'term', start, end, field, tree: joined('or', [tree, asText]) };
@@ -192,7 +195,7 @@ class Scanner {
     const ordering = this.#orderingAt(at);
     const { value, isQuoted } = this.#valueAt(at, 'phrase');
     const field = { name: fieldName, operator: `:${ordering}`, value: value.slice(ordering.length), isQuoted };
-    const tree = fieldTreeOf(field);
+    const tree = fieldTreeOf(field, this.#nodeLevel);
     if (tree === undefined) return undefined;
     const { end, tree: valueText } = this.#textAt(at);
     const asText = joined('and', [textOf(head.trimEnd()), valueText]);
@@ -221,8 +224,8 @@ class Scanner {
     if (list === undefined) return undefined;
     const ordering = this.#orderingAt(start);
     const { end, ...value } = this.#valueAt(start + ordering.length, 'quotedValue');
-    const field = { name: list.name, operator: `:${ordering}`, ...value };
-    const tree = fieldTreeOf(field);
+    const field = { name: list.name, operator: ordering === '' ? list.operator.slice(-1) : `:${ordering}`, ...value };
+    const tree = fieldTreeOf(field, this.#nodeLevel);
     if (tree === undefined) throw this.#notOrdered(field, start);
     if (ordering === '' && !value.value.includes('*') && this.#text[start - 1] !== '-' && this.#match('nextValue', end))
       throw invalidQuery(this.#text, end, `A field has one value. For either, write ${list.name}:(a OR b).`);
@@ -245,10 +248,11 @@ class Scanner {
     const written = text.slice(start, end);
     if (end === at && /[<>!]/.test(operator) && end >= text.trimEnd().length)
       throw invalidQuery(text, at, `A value must follow ${operator}. To search for the text, put it in quotes.`);
-    // These are `error: x`, `std::vector`, `https://host`, `C:\logs`, `a=>b` and `a->b`.
-    if (end === at || fieldName.endsWith('-') || /^(?:[:=>\\]|\/\/)/.test(text.slice(at, end))) return undefined;
+    // These are `error: x`, `std::vector`, `https://host`, `C:\logs`, `a=>b` and `a->b`, but not `src:::1/128`.
+    const isSign = /^(?:[:=>\\]|\/\/)/.test(text.slice(at, end)) && !isAddressRange(value);
+    if (end === at || fieldName.endsWith('-') || isSign) return undefined;
     if (operator.endsWith('~')) compileRegexp(value, { ...compilationOf(text), position: at });
-    const tree = fieldTreeOf(field);
+    const tree = fieldTreeOf(field, this.#nodeLevel);
     if (tree === undefined) {
       // `List<String>` and `from <a@example.com>` are text.
       const isMeant = operator.endsWith('=') || isLevelName(fieldName) || /^\d[^>]*$/.test(value);
@@ -327,7 +331,7 @@ function mayBeText({ name: fieldName, operator, value, isQuoted }: WrittenField,
   if (/[^\w.@/-]/.test(fieldName)) return true;
   if (written[fieldName.length] === ' ' || written.endsWith("'")) return true;
   if (isQuoted) return false;
-  if (/[=&,;"<\]})]/.test(value)) return true;
+  if (/[=&,;"<\]})]|(?!\p{ASCII})\p{P}$/u.test(value)) return true;
   const isPlace = /[@-]|(?:\d|\.[a-z]{1,5}|\.internal|^localhost)$/.test(fieldName) && /^\d|\//.test(value);
   return operator === ':' && (isPlace || value.includes(':'));
 }

@@ -93,6 +93,8 @@ function filterText(filter: LabelFilter): string {
     case 'field': {
       const { key, isNegated, test } = filter;
       const name = `field(${quoted(key)})`;
+      if (test.type === 'empty') return `${name} ${isNegated ? '!=' : '='} empty()`;
+      if (test.type === 'ip') return filterText({ ...test, name, isNegated });
       if (test.type !== 'text') return (isNegated ? 'not ' : '') + filterText({ ...test, name });
       return matcherText({ ...test, name, operator: !isNegated ? test.operator : test.operator === '=' ? '!=' : '!~' });
     }

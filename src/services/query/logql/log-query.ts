@@ -162,13 +162,19 @@ export function labelFilter(node: GrammarNode): LabelFilter {
   if (first.name === 'LabelFilter' || first.name === 'UnitFilter') return labelFilter(first);
   const filter = comparison(first);
   const { token } = first;
-  if (token.kind !== 'word' || token.field === undefined || !('operator' in filter)) return filter;
-  const { key } = token.field;
+  if (token.kind !== 'word' || token.field === undefined) return filter;
+  const { key, isNegated } = token.field;
   const name = labelName(key);
+  const field = { type: 'field', key, name } as const;
+  if (filter.type === 'ip')
+    return { ...field, isNegated: isNegated !== filter.isNegated, test: { ...filter, name, isNegated: false } };
+  if (!('operator' in filter)) return filter;
   const positive = filter.operator === '!~' ? '=~' : filter.type === 'text' ? '=' : '==';
   const isNegative = filter.operator.startsWith('!');
   const test = { ...filter, name, operator: isNegative ? positive : filter.operator } as FieldCondition['test'];
-  return { type: 'field', key, name, isNegated: token.field.isNegated !== isNegative, test };
+  const value = childAt(first, -1).token;
+  const isEmpty = value.kind === 'string' && value.isEmpty === true;
+  return { ...field, isNegated: isNegated !== isNegative, test: isEmpty ? { type: 'empty' } : test };
 }
 
 /**
@@ -179,9 +185,9 @@ export function labelFilter(node: GrammarNode): LabelFilter {
 export function checkFieldPlaces(query: string, root: GrammarNode): void {
   const filters = all(root, 'PipelineStage').flatMap((stage) => all(stage, 'LabelFilter'));
   const comparisons = filters.flatMap((filter) =>
-    all(filter, 'Matcher', 'NumberFilter', 'DurationFilter', 'BytesFilter'),
+    all(filter, 'Matcher', 'IpLabelFilter', 'NumberFilter', 'DurationFilter', 'BytesFilter'),
   );
-  const allowed = new Set(comparisons.filter((node) => 'operator' in comparison(node)).map(({ token }) => token));
+  const allowed = new Set(comparisons.filter((node) => comparison(node).type !== 'line').map(({ token }) => token));
   for (const assignment of all(root, 'LabelFormatMatcher')) {
     const { token } = childAt(assignment, 2);
     if (token.kind === 'word' && token.field?.isNegated === false) allowed.add(token);
@@ -189,7 +195,7 @@ export function checkFieldPlaces(query: string, root: GrammarNode): void {
   for (const { token } of all(root, 'Identifier')) {
     if (token.kind !== 'word' || token.field === undefined || allowed.has(token)) continue;
     const problem =
-      'field() belongs in a label filter before any unwrap, such as | field("a.b") = "c", and takes no ip(). To group by it, write | label_format name=field("a.b").';
+      'field() belongs in a label filter before any unwrap, such as | field("a.b") = "c". To group by it, write | label_format name=field("a.b").';
     throw invalidQuery(query, token.position, `${problem} Write ${labelName(token.field.key)} here.`);
   }
 }

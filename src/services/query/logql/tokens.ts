@@ -16,7 +16,7 @@ export interface Widening {
 export type LogqlToken = { readonly text: string; readonly position: number } & (
   | { readonly kind: 'word'; readonly field?: { readonly key: string; readonly isNegated: boolean } }
   | { readonly kind: 'symbol' }
-  | ({ readonly kind: 'string'; readonly value: string; readonly isIp?: true } & Widening)
+  | ({ readonly kind: 'string'; readonly value: string; readonly isIp?: true; readonly isEmpty?: true } & Widening)
   | { readonly kind: 'number' | 'bytes'; readonly value: number; readonly decimal: string }
   | { readonly kind: 'duration'; readonly value: bigint }
 );
@@ -67,7 +67,7 @@ export function tokenize(query: string): LogqlToken[] {
     tokens.push(token.kind === 'string' ? { ...token, ...takeWidening(tokens) } : token);
     if (token.text === ')') foldIp(tokens);
     // These parentheses add nothing to the depth of the tree.
-    if (token.text === ')' && foldField(tokens)) [opened, closed] = [opened - 1, closed - 1];
+    if (token.text === ')' && (foldField(tokens) || foldEmpty(tokens))) [opened, closed] = [opened - 1, closed - 1];
     position += token.text.length;
   }
   return tokens;
@@ -98,6 +98,15 @@ function foldField(tokens: LogqlToken[]): boolean {
   const isNegated = tokens.at(-5)?.text.toLowerCase() === 'not';
   const [{ position } = word] = tokens.splice(isNegated ? -5 : -4);
   tokens.push({ kind: 'word', text: `field(${key.text})`, position, field: { key: key.value, isNegated } });
+  return true;
+}
+
+/** Loki's grammar lacks the `empty()` of `field("a") = empty()`, so that becomes a string. */
+function foldEmpty(tokens: LogqlToken[]): boolean {
+  const [name, operator, word, open] = tokens.slice(-5);
+  if (name?.kind !== 'word' || name.field === undefined || !/^!?=$/.test(operator?.text ?? '')) return false;
+  if (word?.text.toLowerCase() !== 'empty' || open?.text !== '(') return false;
+  tokens.splice(-3, 3, { kind: 'string', text: '""', position: word.position, value: '', isEmpty: true });
   return true;
 }
 

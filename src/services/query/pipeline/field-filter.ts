@@ -2,8 +2,10 @@
 import { withoutEndPunctuation } from '../../../lib/parsers/common/logfmt.js';
 import { isErasureMode } from '../common/modes.js';
 import { detectedLevelLabel, topicLabel } from '../common/records.js';
+import { textOfField } from '../common/searched-text.js';
 import type { FieldCondition } from '../common/syntax.js';
 import { namesOnPath, storedValues, type SentValues } from './sent-values.js';
+import { compileIp } from './ip.js';
 import { comparisons } from './label-filter.js';
 import { compileMatcher } from './matcher.js';
 import { compileOrder } from './quantity-order.js';
@@ -14,7 +16,14 @@ export const isReservedName = (name: string): boolean =>
   name === topicLabel || name === detectedLevelLabel || isErrorLabel(name) || name.endsWith(extractedSuffix);
 
 /** Returns the test of one value, which is '' for a record without any. A value that cannot be converted fails. */
-export function compileValueTest(test: FieldCondition['test'], place: StagePosition): (value: string) => boolean {
+export function compileValueTest(
+  test: Exclude<FieldCondition['test'], { readonly type: 'empty' }>,
+  place: StagePosition,
+): (value: string) => boolean {
+  if (test.type === 'ip') {
+    const range = compileIp(test.network, place);
+    return (value) => range.testLine(textOfField(value));
+  }
   if (test.type === 'text') {
     const matcher = compileMatcher(test, place);
     return (value) => matcher.matches(value);
@@ -34,8 +43,18 @@ export function compileFieldFilter(
   input: View,
   sent: SentValues,
 ): CompiledStage {
-  const passes = compileValueTest(field.test, place);
   const isErasure = isErasureMode(place.text);
+  if (field.test.type === 'empty') {
+    return {
+      enter() {
+        const record = input.record();
+        if (sent.hasEmpty(record, field)) return !field.isNegated;
+        return field.isNegated && !(isErasure && sent.isJsonBroken(record));
+      },
+      judge: () => 'some',
+    };
+  }
+  const passes = compileValueTest(field.test, place);
   const wantsAbsence = asksForAbsence(field);
   const passesAbsence = passes('');
   const names = namesOnPath(field.key);

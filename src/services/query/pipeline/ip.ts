@@ -50,6 +50,9 @@ export function compileIp(
   };
 }
 
+/** Returns whether the text is a network or a range, and not a single address. */
+export const isAddressRange = (text: string): boolean => /[/-]/.test(text) && rangeOf(text) !== undefined;
+
 function rangeOf(pattern: string): AddressRange | undefined {
   const [, from = '', length, to] = /^([^/-]*)(?:\/(\d{1,3})|-(.*))?$/.exec(pattern) ?? [];
   const first = addressOf(from.trim());

@@ -46,6 +46,7 @@ export interface JsonParser extends BytesParser {
   /** Returns the text of a field that is an array, for which `value` gives nothing. */
   array(index: number): string;
   isArray(index: number): boolean;
+  isEmptyString(index: number): boolean;
 }
 
 /** Extracts all strings, numbers and booleans outside arrays, under their keys joined by `_`. */
@@ -77,6 +78,7 @@ export function jsonParser({ text }: Pick<StagePosition, 'text'>): JsonParser {
     value: (index) => (isSkipped(index) ? '' : fields.valueText(index)),
     array: (index) => fields.valueText(index),
     isArray: (index) => fields.valueBytes(index)[fields.valueStart(index)] === 0x5b && isSkipped(index),
+    isEmptyString: (index) => fields.valueStart(index) === fields.valueEnd(index),
     showKey: (index, into) => setLineRange(into, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     showValue(index, into) {
       const start = fields.valueStart(index);

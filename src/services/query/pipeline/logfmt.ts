@@ -10,8 +10,8 @@ const quote = 0x22;
 const backslash = 0x5c;
 
 /** A malformed pair is skipped; a strict parser ends the line there with a failure. */
-export function logfmtPairsParser(isStrict: boolean): BytesParser {
-  const pairs = new LogfmtPairs(isStrict ? 'strict' : 'skipping');
+export function logfmtPairsParser(isStrict: boolean, keepsEmpty = false): BytesParser {
+  const pairs = new LogfmtPairs(isStrict ? 'strict' : 'skipping', keepsEmpty);
   return {
     canFail: isStrict,
     read(line) {

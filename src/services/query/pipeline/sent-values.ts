@@ -23,6 +23,7 @@ export const namesOnPath = (key: string): string[] => [
 export class SentValues {
   #json: JsonParser | undefined;
   #logfmt: BytesParser | undefined;
+  #logfmtWithEmpty: BytesParser | undefined;
   #hasReadJson = false;
   #hasReadLogfmt = false;
   #isJsonBroken = false;
@@ -39,6 +40,24 @@ export class SentValues {
       valuesAmong(attributesOf(record, field), field).find(passes) ??
       this.#inLine(record, field).find(passes)
     );
+  }
+
+  /** Returns whether the sender gave the name an empty string. JSON's `null`, `[]` and `{}` are none. */
+  hasEmpty(record: RecordView, field: FieldName): boolean {
+    const isOwn = (key: string): boolean =>
+      key === field.key || (!isBeyondAscii(field.key) && isKey(key, field, false));
+    const isIn = (parser: BytesParser, isEmpty: (index: number) => boolean): boolean => {
+      for (let index = 0; index < parser.count(); index += 1)
+        if (parser.hasName(index, field.name) && isEmpty(index) && isOwn(parser.key(index))) return true;
+      return false;
+    };
+    const stored = [...sentFieldsOf(record.labels), ...attributesOf(record, field)];
+    if (stored.some(({ key, value }) => value === '' && isOwn(key))) return true;
+    const json = this.#jsonOf(record);
+    if (json.count() > 0) return isIn(json, (index) => json.isEmptyString(index));
+    const logfmt = (this.#logfmtWithEmpty ??= logfmtPairsParser(false, true));
+    logfmt.read(record);
+    return isIn(logfmt, (index) => logfmt.value(index) === '');
   }
 
   /** Returns whether the line begins as JSON and is not valid to its end, so that any field may stand behind the mistake. */

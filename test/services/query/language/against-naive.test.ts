@@ -156,7 +156,42 @@ test.each([
   ['topic=pay', ['lag topic=pay'], ['topic=payments']],
   ['null*error', ['a NullPointerError', 'null*error'], ['null error']],
   ['status : 502', ['{"status":502}', 'status : 502'], ['{"status":200,"bytes":15020}']],
-  ['_exists_:user', ['user=ann'], ['user', '_exists_:user']],
+  ['_exists_:user', ['user=ann', 'user= a=b', '{"user":""}'], ['user', '_exists_:user', '{"user":null}']],
+  ['user:*', ['user=ann'], ['user=', '{"user":""}']],
+  [
+    'user:""',
+    ['{"user":""}', 'user=""', 'a=b user=', 'user= a=b', 'user=ann user='],
+    ['user=ann', 'user', 'a=b', '{"user":null}', '{"user":[]}', '{"user":{}}', '{"a":{"user":""}}', '{"a":" user= "}'],
+  ],
+  ['user.name:""', ['{"user":{"name":""}}', 'user_name='], ['{"user":{"name":"a"}}', '{"user":""}']],
+  ['user:("" OR ann)', ['user=', 'user=ann'], ['user=bob', 'a=b']],
+  ['user=""', ['user=', 'a=b'], ['user=ann']],
+  ['user!=""', ['user=ann'], ['user=', 'a=b']],
+  ...['src:10.0.0.0/8', 'src=10.0.0.0/8', 'src:10.0.0.0-10.255.255.255'].map((search): [string, string[], string[]] => [
+    search,
+    ['src=10.1.2.3', 'src=10.1.2.3:443', '(a src=10.1.2.3)', '{"src":["::1","10.1.2.3"]}', 'src=10.0.0.0/8'],
+    ['src=110.1.2.3', 'src=11.0.0.0', 'src=10.1.2', 'dst=10.1.2.3', 'src=a'],
+  ]),
+  ['src!=10.0.0.0/8', ['src=11.0.0.0', 'dst=10.1.2.3'], ['src=10.1.2.3']],
+  ['src:fd00::/8', ['src=FD12::1', 'src=[fd00::1]:443', 'src=fd00::/8'], ['src=fe80::1', 'src=10.1.2.3']],
+  ['src:::/0', ['src=::1', 'src=::/0'], ['src=10.1.2.3', 'src=12:30:00']],
+  ['a.ip:(10.0.0.0/8 OR ::1/128)', ['{"a":{"ip":"10.0.0.1"}}', 'a.ip=::1'], ['a.ip=::2', 'ip=::1']],
+  ['src:"10.0.0.0/8"', ['src=10.0.0.0/8'], ['src=10.1.2.3']],
+  ['src==10.0.0.0/8', ['src=10.0.0.0/8'], ['src=10.1.2.3']],
+  ['path:1.2.3.4/x', ['path=1.2.3.4/x'], ['path=1.2.3.4']],
+  [
+    'user=ann',
+    [
+      '登录失败，user=ann，请重试',
+      '已锁定（user=ann）。',
+      'user=ann\u3000様',
+      '«user=ann»',
+      'user=ann، مرة',
+      'user=ann।',
+    ],
+    ['用户，user=anna，', 'user=ann李', '(user=ann_lee)', '(user=ann/lee)'],
+  ],
+  ['user=ann，', ['登录失败，user=ann，请重试'], ['user=anna，']],
   ...['service:pay', 'service=pay', 'service:p*', 'service=~"pay|"'].map((search): [string, string[], string[]] => [
     search,
     ['service=pay', 'service_name=pay', '{"service":{"name":"pay"}}'],
@@ -178,6 +213,21 @@ test.each([
   ] as const) {
     expect(entries.filter((entry) => passes(compileText(text).query, entry)).map(({ value }) => value)).toEqual(lines);
     expect((await inSegment(segment, text)).found.map((n) => entries[n]?.value)).toEqual(lines);
+  }
+});
+
+test('ranges and empty values are found among the labels and attributes of a segment', async () => {
+  const forms = [{ src: '10.1.2.3', user: '' }, { src: '11.1.2.3', user: 'ann' }, {}];
+  const entries = [...forms.map((labels) => ({ labels, own: {} })), ...forms.map((own) => ({ labels: {}, own }))].map(
+    ({ labels, own }, n) => ({ value: 'text', timeNanos: 1n, labels, attributes: { ...own, n: String(n) } }),
+  );
+  for (const blockBytes of [1, 2 ** 20]) {
+    const { segment } = writeLines(await temporaryDirectory(), entries, { blockBytes });
+    for (const text of ['src:10.0.0.0/8', 'user:""']) {
+      expect((await inSegment(segment, text)).found, text).toEqual([0, 3]);
+      expect((await inSegment(segment, `-${text}`)).found, text).toEqual([1, 2, 4, 5]);
+    }
+    expect((await inSegment(segment, '_exists_:user')).found).toEqual([0, 1, 3, 4]);
   }
 });
 

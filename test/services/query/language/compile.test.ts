@@ -55,7 +55,10 @@ test.each([
   ['took: >=2s', 'or(took >= 2s, and(«took:», «>=2s»))'],
   ['status: (502 OR 503) x: (a b)', 'and(or(status = 502, status = 503), «x:», «a», «b»)'],
   ['a: -b c: d:1 e: OR f', 'or(and(«a:», not(«b»), «c:», d = 1+, «e:»), «f»)'],
-  ['_exists_:user -_exists_:(a OR b)', 'and(not(user = ), not(or(not(a = ), not(b = ))))'],
+  [
+    '_exists_:user -_exists_:(a OR b)',
+    'and(or(not(user = ), user empty ), not(or(not(a = ), a empty , not(b = ), b empty )))',
+  ],
   ['time* -*Error "a*" (*Server).Serve', 'and(like(time*), not(like(*Error)), «a*», like((*Server).Serve))'],
   ['a:1 app.kubernetes.io/name==shop', 'and(a = 1+, app.kubernetes.io/name = shop)'],
   ['topic=a topic:b', 'and(or(topic = a, ‹topic=a›), topic = b)'],
@@ -132,7 +135,7 @@ test('each condition takes its cheapest form', () => {
 });
 
 test('while a node is older, a search has nothing that it lacks', () => {
-  expect(compileText('a -status:502', false, true).query).toBe(
+  expect(compileText('a -status:502', false, 4).query).toBe(
     '{} |~ anywhere "(?i)a" | json | logfmt | drop __error__ | status!="502"',
   );
 });
@@ -157,16 +160,14 @@ test.each(['', 'a OR b', '"a -b"', 'error: x*', '--flag -> -', 'db-1:5432', '{a=
 test("a field may have the name of one of LogQL's words", () => {
   for (const name of [...keywords, 'anywhere', 'field']) {
     const search = `${name}!=a ${name}>1 (x OR ${name}:b OR -${name}<1)`;
-    const [query = '', older = ''] = [false, true].map(
-      (hasOlderNodes) => compileText(search, false, hasOlderNodes).query,
-    );
+    const [query = '', older = ''] = [5, 4].map((nodeLevel) => compileText(search, false, nodeLevel).query);
     expect(JSON.stringify(parseQuery(query)).split(`"key":"${name}"`), query).toHaveLength(7);
     expect(JSON.stringify(parseQuery(older)).split(`"name":"${name}"`), older).toHaveLength(6);
   }
 });
 
 test('beside a node of 0.4.0, a name is a label, or text if it is beyond ASCII', () => {
-  const older = (search: string): ReturnType<typeof compileText> => compileText(search, false, true);
+  const older = (search: string): ReturnType<typeof compileText> => compileText(search, false, 4);
   expect(older('http.status>=500 耗时>5').query).toBe(
     '{} |~ anywhere "(?i)耗时>5" | json | logfmt | drop __error__ | http_status >= 500 | __error__=""',
   );
@@ -179,6 +180,23 @@ test('beside a node of 0.4.0, a name is a label, or text if it is beyond ASCII',
   expect(() => older('_exists_:错误')).toThrow('needs feature level 5');
 });
 
+test('beside a node of 0.5.0, a range and an empty value are compared as text', () => {
+  expect(compileText('src:10.0.0.0/8 user:"" _exists_:id', false, 5).query).toMatch(
+    /field\("src"\)="10.0.0.0\/8".*field\("user"\)="".*\| field\("id"\)!=""$/,
+  );
+});
+
+test('ip() and empty() of a field keep their sign when they are formatted', () => {
+  const query =
+    '{}\n  | field("a") = ip("::/0") or field("b") != ip("::1") or field("c") = empty() or field("d") != empty()';
+  expect(formatQuery(parseQuery(query))).toBe(query);
+  expect(formatQuery(parseQuery('{} | not field("a") = ip("::1") | not field("b") != empty()'))).toBe(
+    '{} | field("a") != ip("::1") | field("b") = empty()',
+  );
+  for (const wrong of ['{} | a = empty()', '{} |= empty()', '{} | field("a") =~ empty()', '{field("a") = empty()}'])
+    expect(() => parseQuery(wrong), wrong).toThrow();
+});
+
 test('field() belongs only in a label filter, and after = in label_format', () => {
   expect(formatQuery(parseQuery('{} | label_format a=field(`é`),b=a'))).toBe('{} | label_format a=field("é"), b=a');
   const query = '{} | field("a.b")!="c" or not field("d") > 1s and field("é")=~"f"';
@@ -187,7 +205,7 @@ test('field() belongs only in a label filter, and after = in label_format', () =
     '{} | field("a")="b" and not field("c") == 1 and field="d" and not="e"',
   );
   for (const wrong of [
-    ...['{field("a")="b"}', '{} | drop field("a")', '{} | json field("a")="b"', '{} | field("a")=ip("::1")'],
+    ...['{field("a")="b"}', '{} | drop field("a")', '{} | json field("a")="b"'],
     ...['{} | label_format field("a")=b', '{} | label_format a=not field("b")', 'sum by (field("a")) (rate({} [1m]))'],
     ...['sum_over_time({} | unwrap field("a") [1m])', 'sum_over_time({} | unwrap a | field("b")="c" [1m])'],
   ])
