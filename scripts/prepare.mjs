@@ -9,9 +9,17 @@ const isInCheckout = `${calledFrom}${path.sep}`.startsWith(`${root}${path.sep}`)
 // For a global install from git, npm links its temporary clone into place and then unpacks over it while it is being built.
 const isGitClone = process.env['_PACOTE_NO_PREPARE_'] !== undefined;
 if (isGitClone && process.env['npm_config_global'] === 'true') {
-  console.error(
-    'npm cannot install logboom globally from a git URL. Run `npm pack` in a clone, then `npm install --global ./logboom-*.tgz`.',
-  );
+  // npm prints this among its own lines, so it needs a frame to be seen.
+  const rule = '='.repeat(66);
+  console.error(`${rule}
+
+  npm cannot install logboom globally from a git URL.
+  Clone the repository, and run this in the clone:
+
+    npm pack
+    npm install --global ./logboom-*.tgz
+
+${rule}`);
   process.exit(1);
 }
 

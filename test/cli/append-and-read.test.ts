@@ -249,8 +249,11 @@ describe('append and read', () => {
       value,
     ]);
     const onTerminal = await run(['read', 'shown', '--limit', '1'], { terminal: true, env: { NO_COLOR: '1' } });
-    expect(onTerminal.text).toMatch(/^0 \d{4}-\d\d-\d\dT[\d:.]+Z tab\tesc\\x1b\[31m\n$/);
-    expect(onTerminal.errors).toMatch(/^read goes by the time of the append\..*\n.*\nmore with --page-token \S+\n$/);
+    expect(onTerminal.text).toMatch(/^0 1970-01-01T00:00:00.000Z tab\tesc\\x1b\[31m\n$/);
+    expect(onTerminal.errors).toMatch(/^more with --page-token \S+\n$/);
+    const since = await run(['read', 'shown', '--limit', '1', '--since', '1971-01-01', '-a']);
+    expect(since.text).toMatch(/^0 1970-\S+ \{appended 2\S+ hostName=h\} tab/);
+    expect(since.errors).toMatch(/^--since and --until of read go by the time of the append/);
     const toEnd = await run(['read', 'shown', '--from', '1']);
     expect(toEnd.errors).toMatch(/^end of the stream, next seq 2; to continue: --page-token \S+\n$/);
     expect((await run(['read', 'shown', '--reverse'])).errors).toBe('that was the oldest\n');

@@ -194,6 +194,13 @@ describe('commands', () => {
     expect([code, errors]).toEqual([2, expect.stringMatching(/^error: HTTP would listen on 0\.0\.0\.0/)]);
   });
 
+  test("dev reads --config, whose settings win over dev's own", async () => {
+    // The values are wrong, so that no node starts.
+    const config = await file('dev.yaml', 'trim: { mode: nonsense }\nlog: { level: loud }\n');
+    const { code, errors } = await run(['dev', '--config', config, '--port', 'x']);
+    expect([code, errors]).toEqual([2, expect.stringMatching(/(?=[^]*trim\.mode: "nonsense")[^]*log\.level: "loud"/)]);
+  });
+
   test('LOGBOOM_OUTPUT holds for results and for errors, and has to be a format', async () => {
     const env = { LOGBOOM_OUTPUT: 'json' };
     expect(JSON.parse((await run(['status'], { env })).text)).toMatchObject({ answered_by: 1 });

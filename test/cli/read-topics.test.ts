@@ -115,8 +115,9 @@ describe('the command line', () => {
     const attributes = { ip: '2', user: 'a b\n', color: '\u001b[0m' };
     const record = { value: 'paid', timestampNanos: 1_500_000_000n, labels: { ip: '1' }, attributes };
     await served.client.append('fields', [record, 'bare']);
-    const shown = String.raw`{1970-01-01T00:00:01.500Z ip=1 ip=2 user="a b\n" color=\x1b[0m} paid`;
-    const linesOf = async (...args: string[]): Promise<string> => (await run(args)).text.replaceAll(/^.*?Z /gm, '');
+    const shown = String.raw`{appended ip=1 ip=2 user="a b\n" color=\x1b[0m} paid`;
+    const linesOf = async (...args: string[]): Promise<string> =>
+      (await run(args)).text.replaceAll(/^.*?Z |(?<=appended )\S+Z /gm, '');
     expect(await linesOf('read', 'fields')).toBe('paid\nbare\n');
     for (const args of [
       ['read', 'fields'],

@@ -177,7 +177,7 @@ describe('trim', () => {
         '  held: replica 3 is fetching a snapshot\n' +
         '    Wait: the replica needs the entries that follow its snapshot. Trimming resumes after trim.bootstrapHoldMs at the latest. ' +
         'That limit doubles each time the replica needs another snapshot because the log was trimmed meanwhile.\n' +
-        "  the log on node 3 begins at LSN 901: it trims by itself after its store's next flush; the last one reached LSN 1100\n",
+        "  the log on node 3 still begins at LSN 901: it trims by itself after its store's next flush; the last one reached LSN 1100\n",
     ]);
     expect(jsonLines((await run(['trim', '2', '--output', 'json'])).text)).toMatchObject([
       { partition: 2, dry_run: false, trim_point: 1200, archived_lsn: 1500, held: [{ kind: 'BOOTSTRAP' }] },
@@ -212,7 +212,7 @@ describe('trim', () => {
     expect(lines[1]).toBe(`  held: ${held}`);
     expect(lines[2]).toMatch(/^ {4}Set snapshots\.repository on every node to one location/);
     expect(lines[3]).toBe('partition 2: not held; the log has LSN 81 to 90, archived to 80; mode archived');
-    expect(lines[4]).toMatch(/^ {2}the log on node 2 begins at LSN 11: it trims by itself .* reached LSN 20/);
+    expect(lines[4]).toMatch(/^ {2}the log on node 2 still begins at LSN 11: it trims by itself .* reached LSN 20/);
     expect(jsonLines((await run(['trim', 'explain', '1', '--output', 'json'])).text)).toMatchObject([
       { partition: 1, leader_node: 1, commit_lsn: 90, held: [{ kind: 'NO_REPOSITORY' }], behind: [] },
     ]);

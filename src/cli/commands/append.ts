@@ -9,6 +9,7 @@ import { historyFilterOf, isAbsence } from '../../collect/tailer/common/paths.js
 import { withRetries } from '../../collect/tailer/stream-sink.js';
 import { appendLines, type AppendLinesOptions } from '../input/append-lines.js';
 import { documentAdvice, longLinePolicies, parseEncoding, type LongLinePolicy } from '../input/content.js';
+import { withCsvHint } from '../input/csv-hint.js';
 import { earlierRunsOf } from '../input/earlier-runs.js';
 import { stateHome } from '../common/home-paths.js';
 import { makeContext, toJsonLine, warn, withClient, withCommonOptions } from '../common/context.js';
@@ -171,7 +172,7 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
         ...common,
         times,
         events,
-        onLine: binary || events ? onTime : withDocumentHint(onTime, onHint),
+        onLine: binary || events ? onTime : withCsvHint(withDocumentHint(onTime, onHint), onHint),
       };
       if (options.progress && options.output === 'text') progress.start();
       if (history) {

@@ -14,13 +14,14 @@ Runs a single node until Ctrl-C, with gRPC and OTLP on PORT, metrics and health
 checks on PORT + 1, peer connections on PORT + 2, the HTTP API (including OTLP
 and Loki) on PORT + 3, Kafka on PORT + 4, PostgreSQL on PORT + 5, syslog on
 PORT + 6, Lumberjack on PORT + 7 and Fluent Forward on PORT + 8. It accepts
-every setting that \`logboom server --help\` lists, as a flag or as a LOGBOOM_...
-environment variable.
+every setting that \`logboom server --help\` lists, as a flag, as a LOGBOOM_...
+environment variable, or in the file of --config.
 
 Examples:
   logboom dev
   logboom dev --data-dir /var/lib/logboom --port 7500
   logboom dev --partitions 2 --log-level info
+  logboom dev --config logboom.yaml
 `;
 
 const serverExamples = `
@@ -47,20 +48,14 @@ export async function addNodeCommands(program: Command, io: CommandIo, chosenCom
   program
     .command('dev')
     .description('run a single node that needs no configuration')
+    .option('--config <file>', 'configuration file, for settings such as alert receivers')
     .option('--data-dir <dir>', 'data directory (default: "data")')
     .option('--port <n>', 'gRPC port; the other listeners use the ports above it (default: 7400)')
     .allowUnknownOption()
     .allowExcessArguments()
     .addHelpText('after', devExamples)
-    .action(async (options: { dataDir?: string; port?: string }, command: Command) => {
-      // `dev` logs only warnings and errors by default, because its banner replaces the info lines.
-      const chosen = [...flagsOf(options), ...command.args];
-      const defaults = [
-        ...quietDefaults(chosen, io),
-        ...repositoryDefaults(options.dataDir, chosen, io),
-        ...trialListenerFlags((name) => isGiven(name, chosen, io)),
-      ];
-      await run(io, undefined, [...defaults, ...chosen], true);
+    .action(async (options: { config?: string; dataDir?: string; port?: string }, command: Command) => {
+      await run(io, options.config, [...flagsOf(options), ...command.args], true);
     });
   program
     .command('server')
@@ -81,30 +76,21 @@ function flagsOf(options: { dataDir?: string; port?: string }): string[] {
   return flags;
 }
 
-function isGiven(name: string, chosen: readonly string[], io: CommandIo): boolean {
-  const variable = `LOGBOOM_${name.toUpperCase().replaceAll('-', '_')}`;
-  return chosen.some((flag) => flag === `--${name}` || flag.startsWith(`--${name}=`)) || io.env[variable] !== undefined;
-}
-
-function quietDefaults(chosen: readonly string[], io: CommandIo): string[] {
-  return [
-    ...(isGiven('log-format', chosen, io) ? [] : ['--log-format=text']),
-    ...(isGiven('log-level', chosen, io) ? [] : ['--log-level=warn']),
-  ];
-}
-
 /**
- * Gives `dev` a repository for manual snapshots. Automatic ones would double a single node's storage for little
- * benefit.
+ * `dev` logs only warnings and errors, because its banner replaces the info lines. Its repository is for manual snapshots,
+ * because automatic ones would double a single node's storage for little benefit.
  */
-function repositoryDefaults(dataDir: string | undefined, chosen: readonly string[], io: CommandIo): string[] {
-  const names = ['snapshots-repository', 'cluster-nodes', 'cluster-join', 'join'];
-  if (names.some((name) => isGiven(name, chosen, io))) return [];
-  const directory = expandHome(dataDir ?? io.env['LOGBOOM_DATA_DIR'] ?? 'data', io.env);
+function devDefaults(givenFor: (flag: string) => unknown, io: CommandIo): string[] {
+  const flags = ['--log-format=text', '--log-level=warn', ...trialListenerFlags(() => false)];
+  if (['--snapshots-repository', '--cluster-nodes', '--cluster-join'].some((flag) => givenFor(flag) !== undefined))
+    return flags;
+  const dataDir = givenFor('--data-dir');
+  const directory = expandHome(typeof dataDir === 'string' ? dataDir : 'data', io.env);
   return [
+    ...flags,
     `--snapshots-repository=${directory}/snapshots`,
-    ...(isGiven('snapshots-automatic', chosen, io) ? [] : ['--snapshots-automatic=false']),
-    ...(isGiven('trim-mode', chosen, io) ? [] : ['--trim-mode=persisted']),
+    '--snapshots-automatic=false',
+    '--trim-mode=persisted',
   ];
 }
 
@@ -114,7 +100,12 @@ async function run(
   flags: readonly string[],
   isDev: boolean,
 ): Promise<void> {
-  const configuration = await readServerConfiguration(io, configPath, flags);
+  const configuration = await readServerConfiguration(
+    io,
+    configPath,
+    flags,
+    isDev ? (givenFor) => devDefaults(givenFor, io) : undefined,
+  );
   // The import is lazy, so that client commands start without loading the server.
   const { runNode } = await import('../../node/index.js');
   const context = makeContext(io, 'text');

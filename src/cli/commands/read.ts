@@ -78,8 +78,8 @@ Examples:
     jq -r 'select(.seq) | .value // (.value_base64 | @base64d)'
 `;
 
-const aboutOtherTimes = `read goes by the time of the append. These records state another time, which
--a shows, and which search, query and the console go by.`;
+const aboutOtherTimes = `--since and --until of read go by the time of the append, which -a shows.
+To select by the times that these records state, use search or query.`;
 
 /** The options that decide how stale a read may be. */
 export interface BoundOptions {
@@ -214,8 +214,9 @@ async function read(io: CommandIo, stream: string | undefined, options: ReadComm
       if (!context.output.closed.aborted) throw inTermsOfFlags(error);
       return;
     }
-    if (isEmpty && (sinceMs !== undefined || options.until !== undefined)) context.note(noRecordsText(options));
-    if (printer.hasOtherTimes && !options.attributes) context.note(context.messagePalette.dim(aboutOtherTimes));
+    const hasBounds = sinceMs !== undefined || options.until !== undefined;
+    if (isEmpty && hasBounds) context.note(noRecordsText(options));
+    if (printer.hasOtherTimes && hasBounds) context.note(context.messagePalette.dim(aboutOtherTimes));
     if (!end) return;
     // The page token would skip the page's records after the bound, so it is not printed.
     if (beyond) {

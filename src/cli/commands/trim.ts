@@ -78,8 +78,9 @@ async function runTrim(
     const archived =
       archivedLsn > 0 ? `snapshots cover entries up to ${formatCount(archivedLsn)}` : 'there is no snapshot';
     const rule = mode === 'persisted' ? "entries are dropped once this node's store has them on disk" : archived;
+    const verb = dryRun ? 'could drop' : behind.length > 0 ? 'will drop' : 'has dropped';
     await context.output.write(
-      `partition ${partition}: the Raft log ${dryRun ? 'could drop' : 'has dropped'} ${dropped}; this deletes no records\n` +
+      `partition ${partition}: the Raft log ${verb} ${dropped}; this deletes no records\n` +
         `  ${rule} (trim.mode ${mode})\n`,
     );
     await context.output.write(`${heldText(held, context)}${behindText(behind, nodes, info)}`);
@@ -132,7 +133,7 @@ function behindText(
   const silent = new Set(partition?.replicas.filter(isSilent).map(({ nodeId }) => nodeId));
   const lines = behind.map(
     ({ node, trimPoint: own, why }) =>
-      `  the log on ${nodeNameOf(nodes, node)} ${silent.has(node) ? 'is not known' : `begins at LSN ${formatCount(own + 1)}`}: ${why}\n`,
+      `  the log on ${nodeNameOf(nodes, node)} ${silent.has(node) ? 'is not known' : `still begins at LSN ${formatCount(own + 1)}`}: ${why}\n`,
   );
   return lines.join('');
 }

@@ -7,6 +7,7 @@ import { describeFileProblem, UsageError } from './failure.js';
 import { expandHome } from './home-paths.js';
 import type { CommandIo } from './io.js';
 import type { Configuration } from '../../node/index.js';
+import type { ConfigurationSources } from '../../server/config/index.js';
 
 /**
  * @param configPath undefined if there is no file
@@ -16,6 +17,7 @@ export async function readServerConfiguration(
   io: CommandIo,
   configPath: string | undefined,
   flags: readonly string[],
+  defaults?: ConfigurationSources['defaults'],
 ): Promise<Configuration> {
   checkProxyVariables(io.env);
   const expandPath = (given: string): string => expandHome(given, io.env);
@@ -23,7 +25,8 @@ export async function readServerConfiguration(
   const file = path === undefined ? undefined : { path, text: await readConfiguration(path) };
   // The import is lazy, so that client commands start without loading the server.
   const { loadConfiguration } = await import('../../node/index.js');
-  return loadConfiguration({ file, environment: io.env, flags, expandPath, machine: thisMachine() }).configuration;
+  return loadConfiguration({ file, environment: io.env, flags, defaults, expandPath, machine: thisMachine() })
+    .configuration;
 }
 
 async function readConfiguration(path: string): Promise<string> {

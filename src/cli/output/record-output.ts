@@ -23,7 +23,7 @@ export interface PrintOptions {
 }
 
 export const attributesOption = (): Option =>
-  new Option('-a, --attributes', 'in text, also show the sender’s time, labels and attributes');
+  new Option('-a, --attributes', 'in text, also show the append time, labels and attributes');
 
 /** Joins lost records into ranges. They may come backward, and mixed with those of other shards. */
 class LostRuns {
@@ -91,11 +91,12 @@ export class RecordPrinter {
     const topic = style.withTopic ? record.topic : undefined;
     if (format === 'json') return [Buffer.from(toJsonLine({ topic, shard, ...recordJson(record) }))];
     const { palette } = this.#context;
-    if (this.#forTerminal && record.timestampNanos !== undefined)
-      this.hasOtherTimes ||= Math.abs(Number(record.timestampNanos / 1_000_000n) - record.appendTimeMs) > usualDelayMs;
+    const { timestampNanos, appendTimeMs } = record;
+    const timeMs = timestampNanos === undefined ? appendTimeMs : Number(timestampNanos / 1_000_000n);
+    this.hasOtherTimes ||= Math.abs(timeMs - appendTimeMs) > usualDelayMs;
     const mark = marked === undefined ? '' : record.seq === marked ? palette.bold('> ') : '  ';
     const place = shard === undefined ? record.seq : `${topic ?? ''}#${shard} ${record.seq}`;
-    const head = Buffer.from(`${mark}${palette.dim(`${place} ${formatTime(record.appendTimeMs)}`)} `);
+    const head = Buffer.from(`${mark}${palette.dim(`${place} ${formatTime(timeMs)}`)} `);
     if (record.erased) return [head, Buffer.from(palette.dim('[erased]')), lineFeed];
     // The CR of a CRLF line end is stored, but is no part of the text.
     const value = this.#forTerminal ? Buffer.from(escapeControls(record.text.replace(/\r$/, ''))) : record.value;
@@ -111,9 +112,9 @@ export function fieldText(key: string, value: string): string {
 }
 
 /** Returns `{key=value key="two words"}`, or an empty string for a record without a timestamp and attributes. */
-function fieldsText({ timestampNanos, attributes }: LogRecord): string {
+function fieldsText({ timestampNanos, appendTimeMs, attributes }: LogRecord): string {
   const fields = attributes.map(({ key, value }) => fieldText(key, value));
-  if (timestampNanos !== undefined) fields.unshift(formatTime(Number(timestampNanos / 1_000_000n)));
+  if (timestampNanos !== undefined) fields.unshift(`appended ${formatTime(appendTimeMs)}`);
   return fields.length === 0 ? '' : `{${fields.join(' ')}}`;
 }
 

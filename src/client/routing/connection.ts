@@ -488,6 +488,9 @@ export class Connection {
 
 /** Prefers a server's error to the less informative failure to reach another node. */
 function moreInformative(previous: Error | undefined, error: Error): Error {
+  // Such an error names the node that gave it, and the caller knows only of the first that was asked.
+  const lacksMajority = (each: unknown): boolean => isLogboomError(each) && each.facts['no_majority'] === 'all';
+  if (previous !== undefined && lacksMajority(previous) && lacksMajority(error)) return previous;
   return isLogboomError(previous) && isClientError(error, 'UNREACHABLE') ? previous : error;
 }
 

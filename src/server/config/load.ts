@@ -14,6 +14,8 @@ export interface ConfigurationSources {
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined;
   /** The command-line arguments, such as `--port=1` or `--port 1`. */
   readonly flags?: readonly string[] | undefined;
+  /** Returns flags that count only for settings that no other source has. `givenFor` takes a flag's name, such as `--port`. */
+  readonly defaults?: ((givenFor: (flag: string) => unknown) => readonly string[]) | undefined;
   /** The machine that defaults are fitted to. Without it, they are those for two cores. */
   readonly machine?: Machine | undefined;
   /** Expands `~` in each path. */
@@ -64,6 +66,9 @@ export function loadConfiguration(sources: ConfigurationSources = {}): LoadedCon
   if (sources.file) readFile(sources.file, given, problems);
   readEnvironment(sources.environment ?? {}, given, problems);
   readFlags(sources.flags ?? [], given, problems);
+  const defaults = new Map<string, Given>();
+  readFlags(sources.defaults?.((flag) => given.get(byFlag.get(flag)?.key ?? '')?.value) ?? [], defaults, problems);
+  for (const [key, value] of defaults) if (!given.has(key)) given.set(key, value);
 
   const values = new Map<string, unknown>();
   for (const entry of settingEntries) {

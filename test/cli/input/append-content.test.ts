@@ -115,6 +115,10 @@ describe.each(['pipe', 'file', 'producer'])('from a %s', (way) => {
     ['{"Records":[{"a":1}]}\n', /--records-field Records\n$/],
     ['{"tags":[{"a":1}],"msg":"x"}\n', /^$/],
     ['[main] started\n', /^$/],
+    ['host,level,text\na,info,"b, c"\nd,warn,e\nf,warn,g\n', /^[^\n]* looks like CSV[^\n]*--parser csv[^\n]*\n$/],
+    ['Report\n"Host name";Größe;text\na;1,5;b\n', /looks like CSV/],
+    ['host,text,level\na,"b\nc",info\n', /looks like CSV/],
+    ['Starting up, please wait, loading\nDone, at last, bye\n', /^$/],
   ])('without options %j is stored by lines, with the hint %s', async (content, hint) => {
     const { errors, records } = await append(content);
     expect(errors).toMatch(hint);
