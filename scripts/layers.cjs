@@ -382,7 +382,7 @@ const rooms = {
   snapshot: ['common', 'format', 'read', 'write', 'restore', 'gc'],
   transport: ['common', 'http2'],
   proto: ['generated'],
-  client: ['common', 'wire', 'routing', 'read', 'search', 'sql', 'admin', 'append', 'consume', 'state'],
+  client: ['common', 'wire', 'routing', 'options', 'read', 'search', 'sql', 'admin', 'append', 'consume', 'state'],
   partition: [
     'common',
     'segments',

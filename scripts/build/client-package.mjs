@@ -80,7 +80,8 @@ function copyDeclarations(root, folder) {
   // npm packs no folder that is called node_modules.
   const placeOf = (file) =>
     path.join(folder, 'types', path.relative(root, file).replaceAll('node_modules', 'vendor').replace(/^dist/, '.'));
-  const files = new Set([path.join(root, 'dist/client/index.d.ts')]);
+  const entry = path.join(root, 'dist/client/index.d.ts');
+  const files = new Set([entry]);
   for (const file of files) {
     let text = readFileSync(file, 'utf8');
     for (const { fileName: name, pos } of ts.preProcessFile(text).importedFiles.toReversed()) {
@@ -91,6 +92,8 @@ function copyDeclarations(root, folder) {
       const relative = path.relative(path.dirname(placeOf(file)), placeOf(found)).replaceAll(path.sep, '/');
       text = text.slice(0, pos) + text.slice(pos).replace(name, `./${relative.replace(/\.d\.ts$/, '.js')}`);
     }
+    // TypeScript 6 and later load @types/node only when they are told to.
+    if (file === entry) text = `/// <reference types="node" />\n${text}`;
     mkdirSync(path.dirname(placeOf(file)), { recursive: true });
     writeFileSync(placeOf(file), text);
   }
@@ -106,6 +109,9 @@ function manifestOf(root) {
     description: 'The client of the log server Logboom',
     license,
     engines,
+    // The declarations use Buffer. A program in JavaScript does not need them.
+    peerDependencies: { '@types/node': '*' },
+    peerDependenciesMeta: { '@types/node': { optional: true } },
     type: 'commonjs',
     main: './index.cjs',
     types,
@@ -125,5 +131,6 @@ export async function buildClientPackage(root, folder) {
   const files = [...zstd.files, ...bundled.flat(), ...copyDeclarations(root, folder)];
   writeFileSync(path.join(folder, 'LICENSES.txt'), licensesOf(root, files));
   copyFileSync(path.join(root, 'LICENSE'), path.join(folder, 'LICENSE'));
+  copyFileSync(path.join(root, 'src/client/README.md'), path.join(folder, 'README.md'));
   writeFileSync(path.join(folder, 'package.json'), `${JSON.stringify(manifestOf(root), null, 2)}\n`);
 }

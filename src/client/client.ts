@@ -14,6 +14,9 @@ import { Cluster, type Limits } from './admin/cluster.js';
 import { Connection, type CallOptions } from './routing/connection.js';
 import { Credentials, type CredentialOptions } from './common/credentials.js';
 import { ClientError } from './common/errors.js';
+import { Warnings } from './common/warnings.js';
+import { clientOptions, clientRules } from './option-tables.js';
+import { checked, checkMethods, withOptions } from './options/checks.js';
 import { readContext, readPage, readPages } from './read/reader.js';
 import type { ContextOptions, ContextRecords, Page, ReaderSetup, ReadOptions, ReadPageOptions } from './read/reader.js';
 import { ShardWarning } from './read/shard-warning.js';
@@ -167,6 +170,7 @@ export class LogboomClient {
   readonly #codec: Codec;
   readonly #reader: ReaderSetup;
   readonly #warn: (message: string) => void;
+  readonly #optionWarnings: Warnings;
   readonly #shardWarning: ShardWarning;
   readonly #ignoredFields: IgnoredFields;
   readonly #appenders = new Set<Appender>();
@@ -179,21 +183,11 @@ export class LogboomClient {
   /** @param ports the clock, connections and compression; the simulator passes its own */
   constructor(options: ClientOptions = {}, ports = nodePorts) {
     if (typeof options !== 'object') throw wrongType('options', 'an object', options, 'use { address }');
-    const addresses = (options.addresses ?? (options.address ?? defaultAddress).split(','))
-      .map((address) => address.trim())
-      .filter((address) => address !== '');
-    if (addresses.length === 0) throw new RangeError('no address is given');
-    for (const address of addresses) checkAddress(address);
-    this.#connection = new Connection({
-      addresses,
-      credentials: new Credentials(options, addresses, () => ports.clock.monotonicMs()),
-      deadlineMs: options.deadlineMs ?? 10_000,
-      retry: { ...defaultRetry, ...options.retry },
-      queryDefaults: options.queryDefaults,
-      logger: options.logger ?? noLogger,
-      random: options.random ?? ports.random,
-      ports,
-    });
+    const { logger } = options;
+    this.#warn = (text) => (typeof logger?.warn === 'function' ? logger.warn(text) : ports.warn(text));
+    this.#optionWarnings = new Warnings(this.#warn);
+    const place = { name: 'new LogboomClient()', key: 'new', rule: clientOptions };
+    this.#connection = withOptions(place, options, this.#optionWarnings, () => connectionOf(options, ports));
     this.#sessionCalls = new SessionCalls(this.#connection);
     this.#ports = ports;
     this.#compressor = ports.makeCompressor();
@@ -203,7 +197,6 @@ export class LogboomClient {
       compressor: this.#compressor,
       acceptCodecs: [Codec.none, Codec.zstd, Codec.zstdLabels],
     };
-    this.#warn = (text) => (options.logger ? options.logger.warn(text) : ports.warn(text));
     this.#shardWarning = new ShardWarning(this.#warn);
     this.#ignoredFields = new IgnoredFields(this.#warn);
     this.streams = new Streams(this.#connection);
@@ -229,6 +222,7 @@ export class LogboomClient {
       cluster: this.cluster,
       writers: this.#writers,
     });
+    for (const api of [this, ...Object.values(this)] as object[]) checked(api, this.#optionWarnings);
   }
 
   /** The address of calls for which no leader is known, or needed. */
@@ -446,7 +440,7 @@ export class LogboomClient {
       groups: this.groups,
       open: this.#consumers,
     };
-    return new Consumer(parts, consumerSettings(topics, options));
+    return checked(new Consumer(parts, consumerSettings(topics, options)), this.#optionWarnings);
   }
 
   /**
@@ -463,7 +457,7 @@ export class LogboomClient {
       snapshotting: this.#snapshotting,
       warn: this.#warn,
     };
-    return openReplicatedState(parts, stream, options);
+    return openReplicatedState(parts, stream, options).then((state) => checked(state, this.#optionWarnings));
   }
 
   /** Returns the records around one record, by position and not by time. */
@@ -496,6 +490,26 @@ export class LogboomClient {
     this.#limitsAskedAtMs = nowMs;
     return (await this.cluster.describe({ signal, deadlineMs, ownView: true })).limits;
   }
+}
+
+checkMethods('', LogboomClient, clientRules);
+
+function connectionOf(options: ClientOptions, ports: ClientPorts): Connection {
+  const addresses = (options.addresses ?? (options.address ?? defaultAddress).split(','))
+    .map((address) => address.trim())
+    .filter((address) => address !== '');
+  if (addresses.length === 0) throw new RangeError('no address is given');
+  for (const address of addresses) checkAddress(address);
+  return new Connection({
+    addresses,
+    credentials: new Credentials(options, addresses, () => ports.clock.monotonicMs()),
+    deadlineMs: options.deadlineMs ?? 10_000,
+    retry: { ...defaultRetry, ...options.retry },
+    queryDefaults: options.queryDefaults,
+    logger: options.logger ?? noLogger,
+    random: options.random ?? ports.random,
+    ports,
+  });
 }
 
 const codecOf = (name: 'zstd' | 'none'): Codec => Codec[name];

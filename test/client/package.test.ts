@@ -138,6 +138,18 @@ test.each([
   await expectCopy(directory, file, file);
 });
 
+test('the example of its README runs', async () => {
+  const readme = readFileSync(path.join(project, 'node_modules/logboom-client/README.md'), 'utf8');
+  const example = /```js\n(.*?)```/s.exec(readme)![1]!;
+  expect(example).toContain('127.0.0.1:7400');
+  writeFileSync(path.join(project, 'example.mjs'), example.replace('127.0.0.1:7400', served.client.address));
+  expect((await run(project, process.execPath, 'example.mjs')).split('\n')).toEqual([
+    'level=info order 17 is paid',
+    'level=error order 17 is lost',
+    'found: level=error order 17 is lost',
+  ]);
+});
+
 test('its declarations are complete, for both kinds of module', async () => {
   const source = `import { LogboomClient } from 'logboom-client';
     export const seq: Promise<number> = new LogboomClient().append('s', ['a']).then(({ firstSeq }) => firstSeq);
@@ -151,6 +163,6 @@ test('its declarations are complete, for both kinds of module', async () => {
     '--module',
     'nodenext',
   ];
-  const types = ['--types', 'node', '--typeRoots', path.join(root, 'node_modules/@types')];
+  const types = ['--typeRoots', path.join(root, 'node_modules/@types')];
   expect(await run(project, process.execPath, ...compiler, ...types, 'typed.mts', 'typed.cts')).toBe('');
 });

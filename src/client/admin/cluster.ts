@@ -99,8 +99,8 @@ export class Cluster {
   }
 
   /** Returns the server's limits, which are cached after the first call. */
-  async limits(options: CallOptions = {}): Promise<Limits> {
-    return this.#limits ?? (await this.describe({ ...options, ownView: true })).limits;
+  async limits({ signal, deadlineMs }: CallOptions = {}): Promise<Limits> {
+    return this.#limits ?? (await this.describe({ signal, deadlineMs, ownView: true })).limits;
   }
 
   /**

@@ -1,5 +1,6 @@
 /** Brings deleted records back from the snapshot repository: `client.recovery`. */
 import { LogboomError } from '../../lib/base/errors.js';
+import { pickSettings, publicSettingNames } from '../../lib/base/topic-settings.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/recovery.js';
 import { methods } from '../../lib/proto/methods.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
@@ -100,8 +101,9 @@ export class Recovery {
   /** Each shard goes to the one of its index, which keeps the records of a key together and in order. */
   async #prepareTarget(plan: RecoveryPlan, options: CallOptions): Promise<TopicInfo> {
     const { into, config, shardCount: shards, targetShardCount } = plan;
+    const settings = config && pickSettings(config, publicSettingNames);
     const target = await (targetShardCount === 0
-      ? this.#topics.create(into, { ...options, ...config, shards, ifNotExists: true })
+      ? this.#topics.create(into, { ...options, ...settings, shards, ifNotExists: true })
       : this.#topics.get(into, options));
     return target.shardCount < shards ? this.#topics.update(into, { ...options, shards }) : target;
   }

@@ -1,18 +1,15 @@
-import { nearestName } from '../../lib/base/suggest.js';
+import { meantName } from '../common/meant-name.js';
+import { Warnings } from '../common/warnings.js';
 import type { RecordFields } from './batch-buffer.js';
 
 const stored: ReadonlySet<string> = new Set<keyof RecordFields>(['value', 'timestampNanos', 'attributes', 'labels']);
 
-/** The limit bounds the memory of the names, and the noise. */
-const warningsMax = 20;
-
 /** Warns once for each field of a record that is not stored. It is no error, because released clients took such records. */
 export class IgnoredFields {
-  readonly #warn: (message: string) => void;
-  readonly #warned = new Set<string>();
+  readonly #warnings: Warnings;
 
   constructor(warn: (message: string) => void) {
-    this.#warn = warn;
+    this.#warnings = new Warnings(warn, 20);
   }
 
   /** @param stream the stream that takes the record whatever its key, or undefined if the key has chosen the shard */
@@ -24,9 +21,8 @@ export class IgnoredFields {
     for (const name in fields) {
       if (stored.has(name) || (name === 'key' && stream === undefined)) continue;
       if (name !== 'key' && (typeof fields[name] === 'function' || isOfClass(record))) continue;
-      if (fields[name] === undefined || this.#warned.has(name) || this.#warned.size >= warningsMax) continue;
-      this.#warned.add(name);
-      this.#warn(
+      if (fields[name] === undefined) continue;
+      this.#warnings.once(name, () =>
         name === 'key'
           ? `append() ignores keys, and sends all records to the stream ${stream}: use topicAppender()`
           : `the field ${JSON.stringify(name.slice(0, 100))} of a record is not stored: ${adviceFor(name)}`,
@@ -42,6 +38,6 @@ function isOfClass(record: object): boolean {
 }
 
 function adviceFor(name: string): string {
-  const meant = /^time(?:stamp.*)?$/i.test(name) ? 'timestampNanos' : nearestName(name, stored);
+  const meant = meantName(name, [...stored]);
   return meant === undefined ? 'put it into value, attributes or labels' : `did you mean ${meant}?`;
 }

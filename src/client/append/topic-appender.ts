@@ -9,7 +9,7 @@ import { fieldsOf, type RecordFields } from './batch-buffer.js';
 import { SharedLabels, type Labels } from './labels.js';
 
 export interface TopicRecordFields extends RecordFields {
-  /** Records with one key go to one shard. The key is not stored. */
+  /** Records with one key go to one shard. The key is not stored: for `LogRecord.key`, give the attribute `kafka.key`. */
   readonly key?: string | Uint8Array | undefined;
 }
 

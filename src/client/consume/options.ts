@@ -1,3 +1,4 @@
+import { wrongType } from '../wire/input.js';
 import type { LogRecord } from '../wire/records.js';
 
 /** One shard of a topic, as long as a member owns it. */
@@ -79,9 +80,14 @@ export type ConsumerSettings = ConsumeOptions &
     readonly topics: readonly string[];
   };
 
-/** @throws RangeError */
+/** @throws TypeError or RangeError */
 export function consumerSettings(topics: string | readonly string[], options: ConsumeOptions): ConsumerSettings {
-  const names = typeof topics === 'string' ? [topics] : [...new Set(topics)];
+  const names =
+    typeof topics !== 'string' && Symbol.iterator in Object(topics) ? [...new Set(topics)] : [topics as string];
+  for (const name of names)
+    if (typeof name !== 'string')
+      throw wrongType('a topic', 'a name', name, 'for a pattern, filter the names of topics.list()');
+  if (typeof options.group !== 'string') throw wrongType('group', 'a string', options.group, "it is Kafka's groupId");
   if (names.length === 0) throw new RangeError('no topic is given');
   checkChoice('start', options.start, ['oldest', 'newest']);
   checkChoice('commit', options.commit, ['auto', 'manual']);

@@ -1,5 +1,5 @@
 /** Calls that last as long as their work: queries, erasures, and flushes of exports. Any node serves them. */
-import { LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type { Method } from '../../lib/proto/methods.js';
 import { decodeResponse, isUnknownMethod } from '../common/errors.js';
@@ -52,8 +52,9 @@ export async function* responses<Request, Response>(
     }
   } catch (error) {
     if (signal?.aborted) throw abortError(signal);
-    if (!isUnknownMethod(error)) throw abandoned ?? error;
-    const what = method.path.includes('QueryService') ? 'search' : 'do this';
+    const isSearch = method.path.includes('QueryService');
+    if (!isUnknownMethod(error)) throw abandoned ?? (isSearch ? withCompileAdvice(error, request as object) : error);
+    const what = isSearch ? 'search' : 'do this';
     const message = `the server at ${route.address} cannot ${what} (it has no method ${method.name}): upgrade it`;
     throw new LogboomError('UNIMPLEMENTED', message, { facts: { address: route.address }, cause: error });
   } finally {
@@ -61,6 +62,14 @@ export async function* responses<Request, Response>(
     signal?.removeEventListener('abort', onAbort);
     call.cancel();
   }
+}
+
+/** A query without a selector was most likely written in the language of the search box. */
+function withCompileAdvice(error: unknown, { query }: { readonly query?: string }): unknown {
+  if (!isLogboomError(error, 'QUERY_INVALID') || !query || query.includes('{')) return error;
+  const advice =
+    'This method takes LogQL. For a search such as level:error, pass the query that search.compile() returns.';
+  return new LogboomError(error.reason, `${error.message} ${advice}`, { facts: error.facts, cause: error });
 }
 
 /**

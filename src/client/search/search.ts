@@ -287,8 +287,9 @@ export class Search {
   }
 
   async labelValues(name: string, options: SourceOptions = {}): Promise<LabelList> {
-    const { sources, ...rest } = await this.sources({ ...options, by: [name] });
-    return { items: sources.flatMap(({ labels }) => Object.values(labels)), ...rest };
+    const answer = await this.#listSources({ by: [name] }, options);
+    const items = answer.sources.flatMap(({ labels }) => Object.values(fieldsOf(labels)));
+    return { items, truncated: answer.truncated, stats: statsOf(answer), gaps: answer.gaps };
   }
 
   /**

@@ -20,6 +20,8 @@ const writerSilenceMs = 2000;
 const followCheckMs = 30_000;
 /** A full disk refuses the mark, and must not hold up the start for long. */
 const markMsMax = 5000;
+/** An election can use up the client's default deadline, after which an update would give up at its first conflict. */
+const conflictsMin = 100;
 
 /**
  * An application's state, which every instance builds from the same stream; see docs/read/state.md. The state that a
@@ -32,7 +34,8 @@ export interface ReplicatedState<State> {
   read(options?: CallOptions): Promise<State>;
   /**
    * Appends the records that `decide` returns for the current state, all or none, and only if the stream has not grown
-   * meanwhile. Otherwise it calls `decide` again, until the deadline. Returns whether there were records to append.
+   * meanwhile. Otherwise it calls `decide` again, until the deadline, and without a `deadlineMs` of its own at least 100
+   * times. Returns whether there were records to append.
    *
    * @throws LogboomError SEQ_MISMATCH if other writers always came first; nothing was stored
    * @throws ClientError OUTCOME_UNKNOWN if the records may or may not be stored. An abort leaves that open too.
@@ -78,7 +81,7 @@ async function mark(parts: StateParts, stream: StreamInfo, store: SnapshotStore,
   }
 }
 
-class Instance<State> implements ReplicatedState<State> {
+export class Instance<State> implements ReplicatedState<State> {
   readonly #parts: StateParts;
   readonly #connection: Connection;
   readonly #stream: string;
@@ -128,7 +131,8 @@ class Instance<State> implements ReplicatedState<State> {
         if (records.length === 0) return false;
         const refusal = await this.#append(records, at, options);
         if (refusal === undefined) return true;
-        if (clock.monotonicMs() >= giveUpAtMs) throw refusal;
+        const hasTriedEnough = options.deadlineMs !== undefined || failures >= conflictsMin;
+        if (hasTriedEnough && clock.monotonicMs() >= giveUpAtMs) throw refusal;
         // The delay does not grow, or a writer that has lost a few times would keep losing.
         await pause(clock, retryDelayMs(retry, 1, refusal, random) * Math.min(1, failures / 4), options.signal);
       }

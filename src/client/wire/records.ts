@@ -4,6 +4,7 @@ import { isErasedRecord } from '../../lib/records/erased.js';
 import { readAttributes, RecordReader, soleValueStart } from '../../lib/records/reader.js';
 import { ClientError } from '../common/errors.js';
 import type { BatchSliceMessage } from '../../lib/proto/hot-messages.js';
+import { keepAssignedKey, storedKey } from './stored-key.js';
 import { printedValue, type PrintedValue } from './printing.js';
 
 export interface RecordAttribute {
@@ -113,6 +114,18 @@ export class LogRecord {
   /** The value as UTF-8 text. Invalid bytes become U+FFFD. */
   get text(): string {
     return this.value.toString('utf8');
+  }
+
+  /**
+   * The key that a Kafka producer gave, or any sender as the attribute `kafka.key`. The `key` that a topic appender takes
+   * only chooses the shard, and is not stored.
+   */
+  get key(): Buffer | undefined {
+    return storedKey(this.attributes, '.');
+  }
+
+  set key(value: Buffer | undefined) {
+    keepAssignedKey(this, value);
   }
 
   /** The producer's own time, in nanoseconds since the Unix epoch. */

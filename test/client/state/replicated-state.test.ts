@@ -8,6 +8,7 @@ import { crc32 } from 'node:zlib';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ClientError, LogboomClient } from '../../../src/client/index.js';
 import type { ReplicatedState, ReplicatedStateOptions } from '../../../src/client/index.js';
+import { nodePorts } from '../../../src/client/common/ports.js';
 import { Connection } from '../../../src/client/routing/connection.js';
 import { snapshotStreamOf } from '../../../src/client/state/snapshot-store.js';
 import { slotCount } from '../../../src/core/metadata/common/limits.js';
@@ -176,6 +177,28 @@ test('a retry after a lost answer succeeds once, even if its record was trimmed 
   expect(await instance.update(() => ['a'])).toBe(true);
   await instance.update(() => ['b']);
   expect(await instance.read()).toEqual(['a', 'b']);
+});
+
+test('a conflict after an outage is decided again and stored once, unless the call has its own deadline', async () => {
+  await created('outage');
+  let skippedMs = 0;
+  const clock = { ...nodePorts.clock, monotonicMs: () => nodePorts.clock.monotonicMs() + skippedMs };
+  const other = new LogboomClient({ address: node.node.addresses.grpc }, { ...nodePorts, clock });
+  onTestFinished(() => other.close());
+  const append = other.append.bind(other);
+  const afterOutage: typeof append = async (...request) => {
+    await client.append('outage', ['rival']);
+    skippedMs += 120_000;
+    return append(...request);
+  };
+  const appending = vi.spyOn(other, 'append').mockImplementationOnce(afterOutage).mockImplementationOnce(afterOutage);
+  const instance = await open('outage', {}, other);
+  expect(await instance.update((list) => [`after ${list.length}`])).toBe(true);
+  appending.mockImplementationOnce(afterOutage);
+  await expect(instance.update(() => ['late'], { deadlineMs: 60_000 })).rejects.toMatchObject({
+    reason: 'SEQ_MISMATCH',
+  });
+  expect(await instance.read()).toEqual(['rival', 'rival', 'after 2', 'rival']);
 });
 
 test('records that were deleted without a snapshot are an error, which a running instance mends', async () => {

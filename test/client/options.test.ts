@@ -1,0 +1,180 @@
+/** Options that the client does not know, wrong values, and other habits from other libraries. */
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { LogboomClient, noLogger } from '../../src/client/index.js';
+import { ServedCommands } from '../cli/served-commands.js';
+
+const served = new ServedCommands(['--partitions=1']);
+
+function watched(options: object = {}): { client: LogboomClient; warnings: string[] } {
+  const warnings: string[] = [];
+  const logger = { ...noLogger, warn: (message: string) => void warnings.push(message) };
+  const client = new LogboomClient({ address: served.client.address, deadlineMs: 60_000, logger, ...options });
+  onTestFinished(() => client.close());
+  return { client, warnings };
+}
+
+async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const found: Item[] = [];
+  for await (const item of items) found.push(item);
+  return found;
+}
+
+test('an unknown option is accepted, with one warning for each name and place', async () => {
+  const { client, warnings } = watched();
+  await client.topics.create('once', { numPartitions: 3, retentionMs: 5, unset: undefined } as never);
+  for (const text of ['a', 'b']) await client.append('once', [text], { matchSeqNum: 7 } as never);
+  await client.appender('once', { matchSeqNum: 7 } as never);
+  expect(await all(client.read('once', { limt: 1 } as never))).toHaveLength(2);
+  await all(client.search.hits('{topic="once"}', { count: 1 } as never));
+  await client.search.labelValues('topic', { count: 1 } as never);
+  await client.cluster.limits({ colour: 'red' } as never);
+  expect(warnings).toEqual([
+    'topics.create() does not know the option "numPartitions": did you mean shards?',
+    'topics.create() does not know the option "retentionMs": did you mean retentionAgeMs?',
+    'append() does not know the option "matchSeqNum": did you mean expectedNextSeq?',
+    'appender() does not know the option "matchSeqNum": did you mean expectedNextSeq?',
+    'read() does not know the option "limt": did you mean limit?',
+    'search.hits() does not know the option "count": did you mean limit?',
+    'search.labelValues() does not know the option "count": did you mean limit?',
+    'cluster.limits() does not know the option "colour": it takes signal, deadlineMs',
+  ]);
+});
+
+test('the names of kafkajs, nats.js and S2 lead to ours, also in nested options', () => {
+  const { client, warnings } = watched({
+    brokers: [],
+    servers: '',
+    ssl: true,
+    accessToken: 's',
+    retry: { retries: 1 },
+  });
+  client.consume('t', { group: 'g', fromBeginning: true, autoCommit: false, durable_name: 'd' } as never);
+  client.tail('t', { seqNum: 1, tailOffset: 1, opt_start_time: 1 } as never);
+  expect(warnings.map((warning) => /"(.*)": did you mean (.*)\?/.exec(warning)?.slice(1).join(' '))).toEqual([
+    ...['brokers addresses', 'servers addresses', 'ssl tls', 'accessToken token', 'retry.retries retry.attemptsMax'],
+    ...['fromBeginning start', 'autoCommit commit', 'durable_name group'],
+    ...['seqNum fromSeq', 'tailOffset last', 'opt_start_time sinceMs'],
+  ]);
+});
+
+test('every method of the client and of its parts looks at its options', async () => {
+  const places = [['', served.client] as const, ...Object.entries(served.client)].flatMap(([part, api]) =>
+    Object.getOwnPropertyNames(Object.getPrototypeOf(api))
+      .filter((name) => !['constructor', 'close', 'address'].includes(name))
+      .map((name) => [part, name] as const),
+  );
+  expect(places.length).toBeGreaterThan(100);
+  const options = { mistake: true, signal: AbortSignal.abort() };
+  for (const [part, name] of places) {
+    const { client, warnings } = watched();
+    await client.close();
+    const api = (part === '' ? client : client[part as 'topics']) as never as Record<string, Function>;
+    await (async () => api[name]!(options, options, options, options))().catch(() => {});
+    expect(warnings[0]).toContain(`${part && `${part}.`}${name}() does not know the option "mistake"`);
+  }
+});
+
+test('a state and a consumer check their options, and their own calls cause no warning', async () => {
+  const { client, warnings } = watched();
+  await client.streams.create('quiet');
+  const state = await client.replicatedState('quiet', {
+    name: 'v1',
+    initial: () => 0,
+    apply: (count) => count + 1,
+    serialize: String,
+    deserialize: Number,
+    trim: true,
+  });
+  await state.update(() => ['a'], { timeout: 5 } as never);
+  await state.snapshot();
+  const consumer = client.consume('quiet', { group: 'g', untilEnd: true });
+  await all(consumer.pages({ recordMax: 1 } as never));
+  await all(client.read('quiet', { limit: Infinity }));
+  expect(warnings).toEqual([
+    'a state\'s update() does not know the option "timeout": did you mean deadlineMs?',
+    'a consumer\'s pages() does not know the option "recordMax": did you mean recordsMax?',
+  ]);
+});
+
+test('a value that fails a call is named, with what is expected', async () => {
+  const { client } = watched();
+  await client.topics.create('wrong');
+  const whole = 'must be a whole number from 0 on';
+  await expect(client.topics.create('w', { retentionAgeMs: '7d' as never })).rejects.toThrow(
+    new TypeError(`retentionAgeMs ${whole}, in milliseconds, not a string`),
+  );
+  await expect(client.topics.update('wrong', { shards: -1 })).rejects.toThrow(`shards ${whole}, not -1`);
+  await expect(all(client.read('wrong', { fromSeq: 1.5 }))).rejects.toThrow(`fromSeq ${whole}, not 1.5`);
+  await expect(client.search.page('{}', { startNanos: 5 as never })).rejects.toThrow('startNanos must be a bigint');
+  await expect(client.groups.reset('g', {} as never)).rejects.toThrow('to must be oldest or newest or an object');
+  await expect(client.topics.get('wrong', { deadlineMs: '5s' as never })).rejects.toThrow(
+    'deadlineMs must be a number',
+  );
+  expect(() => new LogboomClient({ addresses: 'a:1' as never, logger: noLogger })).toThrow(
+    'addresses must be an array',
+  );
+  expect(() => client.consume('wrong', { groupId: 'g' } as never)).toThrow(/^group must be a string.*groupId/);
+  for (const topics of [/^w/, ['wrong', /^w/]])
+    expect(() => client.consume(topics as never, { group: 'g' })).toThrow('not a RegExp: for a pattern');
+});
+
+test('a wrong value that released clients took still works, and errors of the server stay', async () => {
+  const { client, warnings } = watched({ codec: 'gzip', deadlineMs: null });
+  await client.topics.create('taken', { ifNotExists: 1 as never });
+  await client.append('taken', ['a'], { expectedNextSeq: '0' as never });
+  await expect(client.append('taken', ['b'], { expectedNextSeq: '0' as never })).rejects.toMatchObject({
+    reason: 'SEQ_MISMATCH',
+  });
+  expect(await all(client.read('taken', { reverse: 'yes' as never }))).toHaveLength(1);
+  expect(warnings).toEqual([
+    'new LogboomClient(): codec must be zstd or none, not gzip',
+    'topics.create(): ifNotExists must be true or false, not a number',
+    'append(): expectedNextSeq must be a whole number from 0 on, not a string',
+    'read(): reverse must be true or false, not a string',
+  ]);
+});
+
+test('without a usable logger, a warning goes to the process', () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  watched({ logger: true });
+  expect(warn.mock.calls).toEqual([['new LogboomClient(): logger must be an object, not a boolean', 'LogboomWarning']]);
+});
+
+test('a search in the place of LogQL is sent to compile()', async () => {
+  const { search } = served.client;
+  const advice = {
+    reason: 'QUERY_INVALID',
+    facts: { line: '1' },
+    message: expect.stringContaining('search.compile()'),
+  };
+  await expect(search.page('level:error')).rejects.toMatchObject(advice);
+  await expect(search.tail('level:error').next()).rejects.toMatchObject(advice);
+  await expect(search.page('{topic=}')).rejects.toThrow(/^(?!.*compile)/);
+});
+
+test('readers, tails, consumers and searches give back a stored key', async () => {
+  const { client } = served;
+  await client.topics.create('keyed');
+  const appender = await client.topicAppender('keyed');
+  await appender.append({ value: 'text', attributes: { 'kafka.key': 'é' } });
+  await appender.append({ value: 'bytes', attributes: { 'kafka.key.base64': '/wA=' } });
+  await appender.append({ value: 'label', labels: { 'kafka.key': 'first' } });
+  await appender.append({ value: 'empty', attributes: { 'kafka.key': '' } });
+  await appender.append({ value: 'damaged', attributes: { 'kafka.key.base64': '?' } });
+  await appender.append({ value: 'only routed', key: 'k' });
+  const keys = [Buffer.from('é'), Buffer.of(255, 0), Buffer.from('first'), Buffer.alloc(0), undefined, undefined];
+  const records = await all(client.readTopic('keyed'));
+  const consumed = await all(client.consume('keyed', { group: 'keys', untilEnd: true }));
+  const hits = await all(client.search.hits('{topic="keyed"}'));
+  for (const found of [records, consumed]) expect(found.map(({ key }) => key)).toEqual(keys);
+  // A search treats an empty attribute as absent.
+  expect(hits.map(({ key }) => key)).toEqual(keys.with(3, undefined));
+  const tail = client.tail('keyed', { fromSeq: 0 });
+  expect((await tail.next()).value.key).toEqual(keys[0]);
+  await tail.return?.();
+  for (const found of [records[0]!, hits[0]!]) {
+    expect(found.toJSON()).not.toHaveProperty('key');
+    expect(Object.assign(found, { key: 17 }).key).toBe(17);
+  }
+});
