@@ -1,10 +1,10 @@
 import { Codec } from '../lib/base/ports/compressor.js';
-import { noLogger, type Logger } from '../lib/base/ports/logger.js';
+import { noLogger } from '../lib/base/ports/logger.js';
 import { LogboomError } from '../lib/base/errors.js';
 import { Appender, type AppenderLimits } from './append/appender.js';
 import { appendBatch, type AppendBatchOptions, type AppendBatchResult } from './append/append.js';
 import type { RecordInput } from './append/batch-buffer.js';
-import { copyOfLabels, SharedLabels, type Labels } from './append/labels.js';
+import { copyOfLabels, SharedLabels } from './append/labels.js';
 import { chooseShard, type ChosenShard, type RecordSource, type ShardLookup } from './append/shard-choice.js';
 import { TopicAppender } from './append/topic-appender.js';
 import { shardName } from '../lib/base/shards.js';
@@ -12,7 +12,7 @@ import { checkpointingLimits, Checkpoints } from './append/checkpoints.js';
 import type { CheckpointWriter } from './append/checkpoint-writer.js';
 import { Cluster, type Limits } from './admin/cluster.js';
 import { Connection, type CallOptions } from './routing/connection.js';
-import { Credentials, type CredentialOptions } from './common/credentials.js';
+import { Credentials } from './common/credentials.js';
 import { ClientError } from './common/errors.js';
 import { Warnings } from './common/warnings.js';
 import { clientOptions, clientRules } from './option-tables.js';
@@ -23,7 +23,7 @@ import { ShardWarning } from './read/shard-warning.js';
 import { IgnoredFields } from './append/ignored-fields.js';
 import { keyOf, positionOf, wrongType } from './wire/input.js';
 import type { LogRecord } from './wire/records.js';
-import { abortError, defaultRetry, expectListeners, type RetryOptions } from './common/retry.js';
+import { abortError, defaultRetry, expectListeners } from './common/retry.js';
 import { Search } from './search/search.js';
 import { Sql } from './sql/sql.js';
 import { SessionCalls } from './append/session-calls.js';
@@ -47,28 +47,7 @@ import { Topics } from './admin/topics.js';
 import { tailPages, type TailOptions, type TailPage } from './read/tail.js';
 import { nodePorts, type ClientCompressor, type ClientPorts } from './common/ports.js';
 import { methods } from '../lib/proto/methods.js';
-import type { StaleOptions } from './wire/staleness.js';
-
-export interface ClientOptions extends CredentialOptions {
-  /**
-   * The `host:port` of any node, or several separated by commas. The default is 127.0.0.1:7400. Further addresses help
-   * with the first call, and when all nodes that the client has discovered have moved.
-   */
-  readonly address?: string | undefined;
-  /** The addresses as a list. The next address is tried when one does not respond. */
-  readonly addresses?: readonly string[] | undefined;
-  /** How batches are compressed; `zstd` by default. Reading takes both. */
-  readonly codec?: 'zstd' | 'none' | undefined;
-  /** The timeout for a call, retries included, unless the call says otherwise; 10,000 ms by default. */
-  readonly deadlineMs?: number | undefined;
-  readonly retry?: Partial<RetryOptions> | undefined;
-  /** The defaults of `search`, `sql`, `topics.get`, `topics.list` and `streams.list`. */
-  readonly queryDefaults?: StaleOptions | undefined;
-  /** Receives debug lines and warnings. Without it, a warning about a mistaken call goes to `process.emitWarning`. */
-  readonly logger?: Logger | undefined;
-  /** Returns a number in [0, 1), for the jitter of retries. */
-  readonly random?: (() => number) | undefined;
-}
+import type { AppenderOptions, ClientOptions, TopicAppenderOptions } from './client-options.js';
 
 /** A producer's position in a stream. */
 export interface ProducerState {
@@ -81,39 +60,6 @@ export interface ProducerState {
   readonly lastSeq: number | undefined;
   /** The server masks the stream's records, but not a checkpoint, which should therefore not show their text. */
   readonly masked?: boolean | undefined;
-}
-
-export interface AppenderOptions extends Partial<AppenderLimits> {
-  /**
-   * The producer's identity. With an id, record numbers continue from the producer's position on the server. That
-   * requires one live process per id, and input that can be replayed from that position: equal records that two
-   * processes send under the same numbers are stored once, and acknowledged to both. Otherwise leave the id out. With
-   * `takeOver`, the epoch is raised by a small random step, which fences earlier users of the id.
-   *
-   * Without an id, the appender generates one for its retries. `false` switches numbering off, and a lost connection
-   * then leaves appends whose outcome is unknown.
-   */
-  readonly producer?: { readonly id: string; readonly epoch?: number; readonly takeOver?: boolean } | false | undefined;
-  readonly fencingToken?: string | undefined;
-  /** Append only as long as the stream's positions go on from here without records of others in between. */
-  readonly expectedNextSeq?: number | undefined;
-  readonly codec?: 'zstd' | 'none' | undefined;
-  /** Every record gets these labels. They are stored once per batch. */
-  readonly labels?: Labels | undefined;
-  /** Aborting stops the appender, and rejects the pending records with the signal's reason. */
-  readonly signal?: AbortSignal | undefined;
-  /** Called when nothing could be stored for a second; the appender goes on trying until `giveUpAfterMs`. */
-  readonly onInterruption?: ((error: Error) => void) | undefined;
-  /** Called when records are stored again after an interruption. */
-  readonly onResumption?: (() => void) | undefined;
-}
-
-/** The limits are those of each shard. */
-export interface TopicAppenderOptions extends Omit<AppenderOptions, 'expectedNextSeq'> {
-  /** Chooses the shard of records that have no key of their own, and that of a named producer that is new. */
-  readonly key?: string | Uint8Array | undefined;
-  /** The interval at which the number of shards is refreshed while records are appended. The default is 5,000 ms. */
-  readonly refreshMs?: number | undefined;
 }
 
 const defaultAppenderLimits: AppenderLimits = {
@@ -222,7 +168,7 @@ export class LogboomClient {
       cluster: this.cluster,
       writers: this.#writers,
     });
-    for (const api of [this, ...Object.values(this)] as object[]) checked(api, this.#optionWarnings);
+    for (const api of [this, ...(Object.values(this) as object[])]) checked(api, this.#optionWarnings);
   }
 
   /** The address of calls for which no leader is known, or needed. */

@@ -1,6 +1,7 @@
 /** The TypeScript client of Logboom. Start at {@link LogboomClient}; docs/reference/client.md is its guide. */
 export { LogboomClient } from './client.js';
-export type { AppenderOptions, ClientOptions, ProducerState, TopicAppenderOptions } from './client.js';
+export type { ProducerState } from './client.js';
+export type { AppenderOptions, ClientOptions, TopicAppenderOptions } from './client-options.js';
 export type { AppendBatchOptions, AppendBatchResult } from './append/append.js';
 export { Appender } from './append/appender.js';
 export type { AppenderLimits, AppendResult } from './append/appender.js';

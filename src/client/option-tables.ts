@@ -13,19 +13,22 @@ import { Recovery } from './admin/recovery.js';
 import { Streams } from './admin/streams.js';
 import { Topics } from './admin/topics.js';
 import { Views } from './admin/views.js';
+import type { AppendBatchOptions } from './append/append.js';
 import type { CheckpointWriterOptions } from './append/checkpoint-writer.js';
 import { Checkpoints, type UpdateCheckpointOptions } from './append/checkpoints.js';
-import type { AppenderOptions, ClientOptions, LogboomClient } from './client.js';
+import type { AppenderOptions, ClientOptions, TopicAppenderOptions } from './client-options.js';
 import type { TlsOptions } from './common/credentials.js';
 import type { RetryOptions } from './common/retry.js';
 import { Consumer } from './consume/consumer.js';
+import type { ConsumeOptions } from './consume/options.js';
 import { checkMethods } from './options/checks.js';
 import { anyObject, call, callback, either, flag, list, nanos, number, object, oneOf } from './options/rules.js';
-import { required, signal, text, whole, type MethodRules } from './options/rules.js';
-import type { ReadOptions } from './read/reader.js';
+import { required, signal, text, whole } from './options/rules.js';
+import type { ContextOptions, ReadOptions } from './read/reader.js';
 import type { TailOptions } from './read/tail.js';
 import { Search, type HitOptions, type QueryTailOptions } from './search/search.js';
 import { Sql, type SqlOptions } from './sql/sql.js';
+import type { ReplicatedStateOptions } from './state/options.js';
 import { Instance as StateInstance } from './state/replicated-state.js';
 import type { CheckpointChange } from './wire/checkpoint-change.js';
 import type { StaleOptions } from './wire/staleness.js';
@@ -82,10 +85,17 @@ const read = call<ReadOptions>({ ...reading, reverse: flag, limit, expectedEpoch
 const tail = call<TailOptions>({ ...reading, ...outages, resumeForMs: number });
 const [readTopic, tailTopic] = [{ ...read }, { ...tail }];
 
-export const clientRules: MethodRules<LogboomClient> = {
-  append: call({ expectedNextSeq: whole, ...guards, producer, codec, labels: anyObject, checkpoint }),
-  appender: object({ ...appending, expectedNextSeq: whole }),
-  topicAppender: object({ ...appending, key, refreshMs: number }),
+export const clientRules = {
+  append: call<AppendBatchOptions>({
+    expectedNextSeq: whole,
+    ...guards,
+    producer,
+    codec,
+    labels: anyObject,
+    checkpoint,
+  }),
+  appender: object<AppenderOptions>({ ...appending, expectedNextSeq: whole }),
+  topicAppender: object<TopicAppenderOptions>({ ...appending, key, refreshMs: number }),
   read,
   readPages: read,
   readPage: { ...read },
@@ -96,9 +106,16 @@ export const clientRules: MethodRules<LogboomClient> = {
   tailPages: tail,
   tailTopic,
   tailTopicPages: tailTopic,
-  context: call({ ...bound, before: whole, after: whole, sameProducer: flag, maxBytes: whole, expectedEpoch: whole }),
+  context: call<ContextOptions>({
+    ...bound,
+    before: whole,
+    after: whole,
+    sameProducer: flag,
+    maxBytes: whole,
+    expectedEpoch: whole,
+  }),
   consume: required(
-    object({
+    object<ConsumeOptions>({
       group: required(text),
       start,
       commit: oneOf('auto', 'manual'),
@@ -116,7 +133,7 @@ export const clientRules: MethodRules<LogboomClient> = {
     }),
   ),
   replicatedState: required(
-    call({
+    call<ReplicatedStateOptions<unknown>>({
       name: required(text),
       initial: required(callback),
       apply: required(callback),

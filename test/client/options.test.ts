@@ -68,7 +68,10 @@ test('every method of the client and of its parts looks at its options', async (
   for (const [part, name] of places) {
     const { client, warnings } = watched();
     await client.close();
-    const api = (part === '' ? client : client[part as 'topics']) as never as Record<string, Function>;
+    const api = (part === '' ? client : client[part as 'topics']) as never as Record<
+      string,
+      (...given: object[]) => unknown
+    >;
     await (async () => api[name]!(options, options, options, options))().catch(() => {});
     expect(warnings[0]).toContain(`${part && `${part}.`}${name}() does not know the option "mistake"`);
   }
@@ -146,7 +149,7 @@ test('a search in the place of LogQL is sent to compile()', async () => {
   const advice = {
     reason: 'QUERY_INVALID',
     facts: { line: '1' },
-    message: expect.stringContaining('search.compile()'),
+    message: expect.stringContaining('search.compile()') as string,
   };
   await expect(search.page('level:error')).rejects.toMatchObject(advice);
   await expect(search.tail('level:error').next()).rejects.toMatchObject(advice);
@@ -170,9 +173,12 @@ test('readers, tails, consumers and searches give back a stored key', async () =
   for (const found of [records, consumed]) expect(found.map(({ key }) => key)).toEqual(keys);
   // A search treats an empty attribute as absent.
   expect(hits.map(({ key }) => key)).toEqual(keys.with(3, undefined));
-  const tail = client.tail('keyed', { fromSeq: 0 });
-  expect((await tail.next()).value.key).toEqual(keys[0]);
-  await tail.return?.();
+  let tailed: Buffer | undefined;
+  for await (const { key } of client.tail('keyed', { fromSeq: 0 })) {
+    tailed = key;
+    break;
+  }
+  expect(tailed).toEqual(keys[0]);
   for (const found of [records[0]!, hits[0]!]) {
     expect(found.toJSON()).not.toHaveProperty('key');
     expect(Object.assign(found, { key: 17 }).key).toBe(17);

@@ -18,7 +18,7 @@ export interface Rule<Value = unknown> {
 type ObjectRule<Value, Names = keyof Value> = Rule<Value> & { readonly names?: (name: Names) => Names };
 type Presence<IsRequired> = IsRequired extends true ? { readonly isRequired: true } : unknown;
 
-export type Rules<Options> = {
+type Rules<Options> = {
   readonly [Name in keyof Options]-?: Rule<Options[Name]> & Presence<undefined extends Options[Name] ? false : true>;
 };
 
