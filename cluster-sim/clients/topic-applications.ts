@@ -119,10 +119,10 @@ export class ClosingTopicKeeper extends TopicApplication {
     this.#isDone = true;
   }
 
-  /** No call shows a growth that is left, so this looks at the leader's state. */
+  /** No call shows a change that is left, so this looks at the leader's state. */
   #isUnfinished(): boolean {
     const first = ledStream(this.cluster, name);
     const { isDeleting = false, shardCount = 1 } = first?.sharding ?? {};
-    return isDeleting || shardCount < (first?.askedShards ?? 1);
+    return isDeleting || shardCount === 0 || first?.askedShards !== undefined;
   }
 }

@@ -54,7 +54,7 @@ export { verifyCheckpointChange } from './checkpoint-admission.js';
 export type { AppendConditions, CreateStreamRequest } from './admission.js';
 export { hiddenError, isHidden, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
 export { forkSeqOf, restoreSalt, restoreTimeMs } from './common/fork.js';
-export { isCreating } from './common/creation.js';
+export { isCreating, isOfPartialTopic } from './common/creation.js';
 export { isRecovering, lostPart } from './common/recovery.js';
 export { lastEpochsOf } from './format/epoch-values.js';
 export type { StreamFork } from './common/fork.js';

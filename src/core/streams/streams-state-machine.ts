@@ -50,7 +50,7 @@ import { logicalViewOf, sealedSummaryOf } from './state/logical-view.js';
 import { ProducerTable } from './state/producer-table.js';
 import { SegmentTable, type PublishedSegments, type SegmentTableSizes } from './state/segment-table.js';
 import { StreamTable } from './state/stream-table.js';
-import { isCreating } from './common/creation.js';
+import { isOfPartialTopic } from './common/creation.js';
 import { isRecovering } from './common/recovery.js';
 import type { StreamsResult, StreamView } from './common/types.js';
 
@@ -182,7 +182,7 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
    */
   streamByName(name: string): StreamView | undefined {
     const stream = this.#streams.byName(name);
-    return stream !== undefined && (isRecovering(stream) || isCreating(stream)) ? undefined : stream;
+    return stream !== undefined && (isRecovering(stream) || isOfPartialTopic(stream)) ? undefined : stream;
   }
 
   ownerOfName(name: string): StreamView | undefined {

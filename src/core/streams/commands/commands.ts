@@ -52,10 +52,10 @@ export interface CreateShardCommand extends Omit<CreateStreamCommand, 'type'> {
 export interface UpdateShardCommand extends ConfigChange {
   readonly type: 'update-shard';
   readonly streamId: number;
-  /** The update applies only if the stream has this revision. 0 means that the stream must have no sharding. */
+  /** The update applies only if the stream has this revision. A stream without sharding has revision 0. */
   readonly expectedRevision: number;
   readonly sharding: Sharding;
-  /** Undefined keeps the stored number. The field needs feature level 6. */
+  /** Undefined keeps the stored number, and 0 removes it. The field needs feature level 6. */
   readonly askedShards?: number | undefined;
 }
 

@@ -95,7 +95,7 @@ export function applyUpdateShard(command: UpdateShardCommand, context: ApplyCont
   if (hasAnySetting(command) || plannedShards !== stream.sharding?.plannedShards) stream.isAutomatic = undefined;
   if (revision !== command.expectedRevision) stream.isClosed = undefined;
   stream.config = config;
-  stream.askedShards = command.askedShards ?? stream.askedShards;
+  stream.askedShards = (command.askedShards ?? stream.askedShards) || undefined;
   stream.sharding = command.sharding;
   context.streams.store(stream, context.transaction);
   return { type: 'stream-updated', stream: viewOf(stream) };

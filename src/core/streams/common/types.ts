@@ -25,7 +25,7 @@ export type LaterConfigFields = {
 export interface Sharding {
   /** Distinguishes the topic from an earlier one of the same name: its first shard's epoch when it became sharded, or was marked as deleting. */
   readonly topicId: number;
-  /** On the first shard, counts the changes from 1. Any other shard has the revision that it was last synced with. */
+  /** On the first shard, counts the changes, and is 0 until all shards of a new topic exist. Any other shard has the revision that it was last synced with. */
   readonly revision: number;
   /** The number of shards that exist and may be used. It never decreases, and is 0 on a further shard and while the topic is created. */
   readonly shardCount: number;
@@ -86,7 +86,7 @@ export interface StreamView extends StreamWithResets {
   readonly recovery?: StreamRecovery | undefined;
   /** The epoch with which a first shard was created, from feature level 6 on. Unlike the epoch, it outlasts restores. */
   readonly topicUid?: number | undefined;
-  /** The number of shards that the last caller has asked for. The cluster grows the topic to it, also without that caller. */
+  /** The number of shards that the last caller has asked for. It stays until all of them exist and have the topic's settings. */
   readonly askedShards?: number | undefined;
 }
 

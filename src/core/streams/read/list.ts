@@ -1,6 +1,6 @@
 /** Lists streams of one partition by name. */
 import { firstIndexWhere } from '../../../lib/base/binary-search.js';
-import { isCreating } from '../common/creation.js';
+import { isOfPartialTopic } from '../common/creation.js';
 import type { StreamView } from '../common/types.js';
 
 /** The input of `listStreams`. The state machine implements it. */
@@ -35,7 +35,7 @@ export function listStreams(
     if (!name.startsWith(prefix)) break;
     if (streams.length === limit) return { streams, more: true };
     const stream = catalog.ownerOfName(name);
-    if (stream !== undefined && !isCreating(stream)) streams.push(stream);
+    if (stream !== undefined && !isOfPartialTopic(stream)) streams.push(stream);
   }
   return { streams, more: false };
 }

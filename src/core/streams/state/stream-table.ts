@@ -7,7 +7,7 @@ import { asSeq } from '../../../lib/base/ids.js';
 import { stateStreamOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { StateTransaction } from '../../../lib/base/state-machine.js';
 import { forkSeqOf } from '../common/fork.js';
-import { isCreating } from '../common/creation.js';
+import { isOfPartialTopic } from '../common/creation.js';
 import { isRecovering } from '../common/recovery.js';
 import { encodeStreamValue, type StreamValue } from '../format/index-values.js';
 import { streamKey } from '../format/keys.js';
@@ -202,7 +202,7 @@ export interface StreamLookup {
 
 /** Returns whether the stream holds its name, and yet cannot be used: its topic is being created, deleted or recovered. */
 export const isHidden = (stream: StreamView): boolean =>
-  stream.sharding?.isDeleting === true || isCreating(stream) || isRecovering(stream);
+  stream.sharding?.isDeleting === true || isOfPartialTopic(stream) || isRecovering(stream);
 
 export function recoveryUnderWay(stream: string): string {
   const topic = topicOfStream(stream);
@@ -215,10 +215,11 @@ export function recoveryUnderWay(stream: string): string {
 /** Returns the error for a stream for which `isHidden`. */
 export function hiddenError(stream: StreamView): LogboomError {
   const { name, epoch, sharding } = stream;
-  if (isCreating(stream) && !sharding?.isDeleting) {
+  if (isOfPartialTopic(stream) && !sharding?.isDeleting) {
+    const [topic, shards] = [topicOfStream(name), sharding?.plannedShards ? `${sharding.plannedShards} shards` : 'shards'];
     const message =
-      `Topic ${JSON.stringify(name)} is being created, and appears when it has all its ${sharding?.plannedShards} shards. ` +
-      `If it does not, \`logboom topic create ${name} --if-not-exists\` shows why.`;
+      `Topic ${JSON.stringify(topic)} is being created, and appears when it has all its ${shards}. ` +
+      `If it does not, \`logboom topic create ${topic} --if-not-exists\` shows why.`;
     return new LogboomError('STREAM_NOT_FOUND', message, { facts: { stream: name, creating_epoch: epoch } });
   }
   const message = sharding?.isDeleting

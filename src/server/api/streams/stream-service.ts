@@ -145,8 +145,14 @@ export class StreamMethods {
     const hidden = asksForUnlisted(request.prefix)
       ? []
       : unlistedTopics.filter((name) => replicas.some(({ machine }) => isUnlisted(machine.streamByName(name))));
+    const machines = new Map(replicas.map(({ partitionId, machine }) => [partitionId, machine]));
+    const ownerOf = (name: string): StreamView | undefined =>
+      machines.get(this.#parts.router.partitionOf(name))?.ownerOfName(name);
+    // Further shards can be used a moment before their topic. A list that has its first shard need not show that moment.
+    const isEarly = (name: string): boolean =>
+      shardIndexOf(name) > 0 && isCreating(ownerOf(topicOfStream(name)) ?? {}) && ownerOf(name)?.nextSeq === 0;
     const isVisible = (name: string): boolean =>
-      !isSystemStream(name) && !hidden.includes(name) && caller.mayOn(name, streamPermissions);
+      !isSystemStream(name) && !hidden.includes(name) && !isEarly(name) && caller.mayOn(name, streamPermissions);
     const { streams, nextPageToken } = listAllStreams(replicas, request, this.#parts.environment.crc32, isVisible);
     return {
       streams: streams.map(({ replica, stream }) => this.messageOf(stream, replica)),

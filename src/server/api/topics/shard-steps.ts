@@ -93,7 +93,7 @@ export class ShardSteps {
   /** Runs where the further shard is led. */
   async #step({ step, name, topicId, revision, emptyMs }: ShardStep, signal: AbortSignal): Promise<boolean> {
     const { router, streams, environment } = this.#parts;
-    const find = (): StreamView | undefined => router.replicaOfStream(name).machine.streamByName(name);
+    const find = (): StreamView | undefined => router.replicaOfStream(name).machine.ownerOfName(name);
     // A shard that an interrupted creation has left out may appear at any time, so it is created and then closed.
     if (step === 'sync' || find() === undefined) await this.sync(name, signal);
     const shard = find();

@@ -1,7 +1,8 @@
 /**
  * Creates, changes and deletes topics. Runs where the first shard is led, whose state orders all changes of its topic:
  *
- *     create, grow, configure:          write the plan  ▶  sync the further shards  ▶  count them
+ *     create:                           write the plan  ▶  sync the further shards, hidden  ▶  sync them again  ▶  count them
+ *     grow, configure:                  write the plan  ▶  sync the further shards  ▶  count them
  *     delete:                           mark the topic  ▶  sync the further shards  ▶  delete the first
  *
  * A shard is counted only after it exists, a new topic is hidden until its shards are counted, and the name is free again only
@@ -59,10 +60,10 @@ export class TopicChanges {
     const { name, config = defaultConfig, ifNotExists } = request;
     const shards = request.shards === 0 ? 1 : request.shards;
     requireShards(name, shards);
-    // A node of an earlier release would show a topic that counts no shard.
+    // A node of an earlier release would show a topic that counts no shard, and the shards of revision 0.
     const counted = this.#isAtSixthLevel ? 0 : 1;
     const shardingOf = (epoch: number): Sharding | undefined =>
-      shards === 1 ? undefined : { ...shardingOfOne(epoch), revision: 1, shardCount: counted, plannedShards: shards };
+      shards === 1 ? undefined : { ...shardingOfOne(epoch), revision: counted, shardCount: counted, plannedShards: shards };
     const withDefault = withLimitsOf(config, this.#parts.localLimits.defaultOf(name));
     for (;;) {
       const { stream, created } = await this.#parts.streams.createShard(name, withDefault, shardingOf, origin);
@@ -118,7 +119,7 @@ export class TopicChanges {
     return {};
   }
 
-  /** Takes the steps that are left of a creation, a growth or a deletion. It needs feature level 4. */
+  /** Takes the steps that are left of a change. It needs feature level 4. */
   async finish(name: string, signal: AbortSignal): Promise<void> {
     const first = await this.#parts.streams.newest(name, signal);
     if (first === undefined || !isUnfinished(first)) return;
@@ -163,7 +164,7 @@ export class TopicChanges {
     }
     const config = { ...pickSettings(request, topicSettingNames), kafkaConfigs: kafkaConfigsAfter(first, request) };
     if (first.sharding !== undefined || shards > 1) {
-      const askedShards = this.#isAtSixthLevel ? request.shards : undefined;
+      const askedShards = this.#isAtSixthLevel ? (request.shards ?? first.askedShards ?? shardCount) : undefined;
       return this.#write(first, { plannedShards: Math.max(plannedShards, shards) }, { ...config, askedShards });
     }
     const unfenced = { fencingToken: undefined, expectedFencingToken: undefined };
@@ -183,12 +184,13 @@ export class TopicChanges {
       const shards = wantedOf(first);
       const shardCount = first.sharding?.shardCount ?? 1;
       await this.#syncShards(first.name, Math.max(shardCount, shards), context);
-      if (shardCount >= shards) return first;
+      if (shardCount >= shards) return this.#settle(first);
       try {
-        first = await this.#write(first, { shardCount: shards });
-        if (!first.config.rateLimit) return first;
-        // The next round gives each shard its new share of the limit.
-        continue;
+        const areHidden = first.sharding?.revision === 0;
+        first = await this.#write(first, areHidden ? {} : { shardCount: shards });
+        // The next round shows the hidden shards, or gives each shard its new share of the limit.
+        if (areHidden || first.config.rateLimit) continue;
+        return await this.#settle(first);
       } catch (error) {
         if (!isOvertaken(error)) throw error;
       }
@@ -196,6 +198,13 @@ export class TopicChanges {
       if (newest?.id !== first.id || newest.sharding?.isDeleting === true) throw topicNotFound(first.name, newest);
       first = newest;
     }
+  }
+
+  /** Records that the counted shards have the settings of `first`. A change that has come between is left to its own caller. */
+  async #settle(first: StreamView): Promise<StreamView> {
+    const { askedShards = Infinity, sharding } = first;
+    if (askedShards <= (sharding?.shardCount ?? 1)) await succeeds(this.#write(first, {}, { askedShards: 0 }));
+    return first;
   }
 
   #finishCreation(first: StreamView, context: CallContext): Promise<StreamView> {
@@ -268,11 +277,11 @@ function askedShardsOf(first: StreamView): number {
   return (isCreating(first) ? first.sharding?.plannedShards : first.askedShards) ?? 1;
 }
 
-/** Returns whether the stream is the first shard of a topic whose creation, growth or deletion has steps left. */
+/** Returns whether the stream is the first shard of a topic whose last change has steps left. */
 export function isUnfinished(stream: StreamView): boolean {
   const { sharding } = stream;
   if (sharding === undefined || sharding.plannedShards === 0) return false;
-  return sharding.isDeleting || (!isRecovering(stream) && sharding.shardCount < askedShardsOf(stream));
+  return sharding.isDeleting || (!isRecovering(stream) && (isCreating(stream) || stream.askedShards !== undefined));
 }
 
 export function requireShards(name: string, shards: number): void {

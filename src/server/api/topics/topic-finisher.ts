@@ -1,8 +1,8 @@
 /**
- * Finishes the creations, growths and deletions whose callers have gone, and opens the shards that an interrupted deletion of an
- * empty topic has left closed. Every step may be repeated, so it does no harm if a caller is still at work.
+ * Finishes the changes of topics whose callers have gone, and syncs the further shards that were left hidden or closed. Every step
+ * may be repeated, so it does no harm if a caller is still at work.
  */
-import type { StreamView } from '../../../core/streams/index.js';
+import { isOfPartialTopic, type StreamView } from '../../../core/streams/index.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { fourthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -46,7 +46,7 @@ export class TopicFinisher {
   async #round(stopping: AbortSignal): Promise<void> {
     const { environment, featureLevel, partitions, shardSteps, topicChanges } = this.#parts;
     if (featureLevel() < fourthFeatureLevel) return;
-    const isDue = (stream: StreamView): boolean => stream.isClosed === true || isUnfinished(stream);
+    const isDue = (stream: StreamView): boolean => stream.isClosed === true || isOfPartialTopic(stream) || isUnfinished(stream);
     for (const { stream } of ledStreams(partitions, isDue)) {
       const { name } = stream;
       await attempt(environment, { name, stopping, warning }, (signal) =>

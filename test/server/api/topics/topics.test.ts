@@ -1,6 +1,7 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { isLogboomError, LogboomClient, type TopicInfo } from '../../../../src/client/index.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
+import { ShardSync } from '../../../../src/server/api/topics/shard-sync.js';
 import { simulate } from '../../../services/groups/support.js';
 import { startSecuredNode } from '../../../support/secured-node.js';
 import { startTestNode, type TestNode } from '../../../support/test-node.js';
@@ -199,12 +200,42 @@ test('nobody sees or writes to a topic before it has all its shards, and a sende
     client.readPage('web'),
     client.readTopicPage('web'),
     topics.update('web', { shards: 2 }),
+    streams.get('web#1'),
+    client.append('web#1', ['early']),
+    client.readPage('web#1'),
   ];
   expect(await Promise.all(uses.map(reasonOf))).toEqual(uses.map(() => 'STREAM_NOT_FOUND'));
   expect(await reasonOf(streams.create('web', { ifNotExists: true }))).toBe('TOPIC_CHANGE_INTERRUPTED');
   for (const stale of [false, true]) expect((await node.node.api.call('ListTopics', { stale }, {})).topics).toEqual([]);
+  expect(await namesOf(streams.list())).toEqual([]);
+
+  // The first two syncs make the shards, and the next two show them.
+  const listed: string[][] = [];
+  const { syncWith } = ShardSync.prototype;
+  const sync = vi.spyOn(ShardSync.prototype, 'syncWith').mockImplementation(async function (this: ShardSync, ...call) {
+    await syncWith.apply(this, call);
+    listed.push(await namesOf(streams.list()));
+  });
+  onTestFinished(() => sync.mockRestore());
   expect(await topics.ensure('web')).toMatchObject({ created: false, shardCount: 3 });
+  expect(listed.length).toBeGreaterThanOrEqual(4);
+  expect(listed.filter(({ length }) => length % 3 !== 0)).toEqual([]);
+  expect(await namesOf(streams.list())).toEqual(['web', 'web#1', 'web#2']);
 });
+
+test('the cluster finishes a change of settings, and then leaves the topic alone', () =>
+  simulate(async ({ call, world }) => {
+    await call('CreateTopic', { name: 'web', shards: 2, config: { retentionAgeMs: 60_000 } });
+    const mend = failSyncs(new LogboomError('QUEUE_FULL', 'no room'));
+    expect(await reasonOf(call('UpdateTopic', { name: 'web', retentionAgeMs: 0 }))).toBe('TOPIC_CHANGE_INTERRUPTED');
+    mend();
+    await world.sleep(12_000);
+    expect((await call('GetStream', { name: 'web#1' })).stream?.config?.retentionAgeMs).toBe(0);
+    const sync = vi.spyOn(ShardSync.prototype, 'syncWith');
+    onTestFinished(() => sync.mockRestore());
+    await world.sleep(12_000);
+    expect(sync).not.toHaveBeenCalled();
+  }));
 
 test('a growth that the next request takes back is not finished, and a topic keeps its uid through a restart', async () => {
   const before = await startTestNode();
