@@ -152,7 +152,7 @@ export class ProducerWriter<KnownLimits> {
           ? { checkpoint: undefined, checkpointedBatch: undefined, batch: message }
           : { checkpoint, checkpointedBatch: message, batch: undefined };
         const flags = { fromKafka: undefined, paced: undefined, fromIngest: undefined, keyed: keyed || undefined };
-        const append = { stream, producer, id: undefined, ...content, ...conditions, ...flags };
+        const append = { stream, producer, id: undefined, topicEpoch: undefined, ...content, ...conditions, ...flags };
         batch.request = sessionAppend.encode({ requestId, append });
       };
       const codec = Codec[(records?.hasLabelSets === false && this.#setup.codec) || 'zstdLabels'];

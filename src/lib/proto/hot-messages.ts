@@ -53,6 +53,7 @@ export const appendRequest = message({
   fromIngest: field.optionalBool(11),
   keyed: field.optionalBool(12),
   id: field.message(13, appendId),
+  topicEpoch: field.optionalUint64(14),
 });
 export const appendResponse = message({
   firstSeq: field.uint64(1),

@@ -4,7 +4,7 @@ import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import { Codec } from '../../lib/base/ports/compressor.js';
 import { sixthFeatureLevel } from '../../lib/base/feature-level.js';
-import { shardName } from '../../lib/base/shards.js';
+import { shardName, topicOfStream } from '../../lib/base/shards.js';
 import { isReceiptExpired, mayBeStored } from '../../server/api/for-protocols.js';
 import { isBatchFault, isRateLimited, isTransient } from './errors.js';
 import { retrying, type RetryParts } from './retrying.js';
@@ -31,7 +31,7 @@ type Stored = Awaited<ReturnType<IngestApi['append']>>;
 
 /** One batch, through all its attempts. */
 interface Append {
-  readonly request: Omit<Request, 'stream' | 'id'> & { stream: string; id: Request['id'] };
+  readonly request: Omit<Request, 'stream' | 'id' | 'topicEpoch'> & { stream: string; id: Request['id']; topicEpoch: number | undefined };
   /** An attempt has failed in a way that may have stored the batch. */
   isUncertain: boolean;
   /** The stream would not recognize another attempt. */
@@ -106,6 +106,7 @@ export class GroupAppends {
         throw error;
       const stream = await this.#parts.reroute(plan, append.request.stream, context);
       append.isRerouted = true;
+      append.request.topicEpoch = undefined;
       // What was stored in a deleted topic has gone with it.
       append.isUncertain &&= !isGone;
       if (isGone || stream !== append.request.stream) this.#beginAgain(append, stream);
@@ -173,11 +174,12 @@ const finalError = ({ isUncertain }: Append, error: unknown): unknown =>
   isUncertain && isLogboomError(error) && !isTransient(error) ? outcomeUnknown(error) : error;
 
 function requestOf(
-  { topic, routing, plan, isKeyed }: Write,
+  write: Write,
   shard: number,
   { recordCount, uncompressedBytes, compressed }: EncodedBatch,
   producer: IngestProducer | undefined,
 ): Append['request'] {
+  const { topic, routing, plan, isKeyed } = write;
   const batch = {
     codec: routing.hasLabelCodec ? Codec.zstdLabels : Codec.zstd,
     recordCount,
@@ -185,5 +187,7 @@ function requestOf(
     compressed: Buffer.isBuffer(compressed) ? compressed : asBuffer(compressed),
   };
   const stream = plan ? streamOf(plan, shard) : shardName(topic, shard);
-  return { stream, batch, producer, id: undefined, paced: true, fromIngest: true, ...(isKeyed && { keyed: isKeyed }) };
+  const target = plan?.targets.get(topicOfStream(stream));
+  const { topicEpoch } = typeof target === 'object' ? target : write;
+  return { stream, batch, producer, id: undefined, topicEpoch, paced: true, fromIngest: true, ...(isKeyed && { keyed: isKeyed }) };
 }

@@ -25,7 +25,7 @@ interface Steps<Stored> {
   readonly write: (plan: RulePlan | undefined) => Promise<Stored>;
 }
 
-type Found = readonly [topic: string, target: Pick<Target, 'shardCount'> | string];
+type Found = readonly [topic: string, target: Omit<Target, 'firstShard'> | string];
 
 /** A change of a target, or of a token's right to it, takes effect after this long. */
 const freshMs = 5000;
@@ -129,7 +129,7 @@ export class RulePlans {
     const targets = new Map<string, Target | string>();
     let firstShard = topicShardsMax;
     for (const [name, target] of new Map(found)) {
-      targets.set(name, typeof target === 'string' ? target : { firstShard, shardCount: target.shardCount });
+      targets.set(name, typeof target === 'string' ? target : { firstShard, shardCount: target.shardCount, topicEpoch: target.topicEpoch });
       if (typeof target !== 'string') firstShard += target.shardCount;
     }
     return { id: (this.#lastId += 1), text, topic, targets, isFinal: false };

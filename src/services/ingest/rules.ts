@@ -29,6 +29,7 @@ export interface RuleSource {
 export interface Target {
   readonly firstShard: number;
   readonly shardCount: number;
+  readonly topicEpoch?: number | undefined;
 }
 
 /** All that a worker needs to apply the rules to one sender's writes to one topic. */

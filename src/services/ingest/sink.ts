@@ -362,7 +362,7 @@ export class Sink {
     request: IngestRequest<Options, Report>,
     body: WriteBody,
     {
-      destination: { shardCount, pinnedShard, time },
+      destination: { shardCount, pinnedShard, time, topicEpoch },
       flow,
       plan,
     }: { destination: Destination; flow: Flow; plan?: RulePlan | undefined },
@@ -394,6 +394,7 @@ export class Sink {
       };
       const write: Write = {
         topic,
+        topicEpoch,
         format,
         options,
         body,

@@ -12,6 +12,14 @@ export interface Topic {
   readonly time: TimeSetting;
   readonly rateLimit?: number | undefined;
   readonly isFenced?: boolean;
+  /** Appends carry this, so that a topic that was created again refuses them. It is undefined after a restore. */
+  readonly topicEpoch?: number | undefined;
+}
+
+interface FirstShard {
+  readonly config?: Pick<StreamConfig, 'time' | 'timeZone' | 'rateLimit'> | undefined;
+  readonly fencingToken?: string;
+  readonly epoch?: number;
 }
 
 interface Known extends Topic {
@@ -20,7 +28,7 @@ interface Known extends Topic {
   checked?: Promise<void> | undefined;
 }
 
-/** A change of a topic takes effect after about this long. */
+/** A growth or a change of settings takes effect after about this long. */
 const freshMs = 1000;
 const checkWaitMs = 200;
 const checkTimeoutMs = 10_000;
@@ -48,7 +56,7 @@ export class TopicDirectory {
     const known = this.#known.get(topic);
     if (known === undefined || known.checked !== undefined) return undefined;
     const stream = this.#local.recentStream(topic);
-    if (stream !== undefined) return topicOf(stream.sharding?.shardCount, stream.config, stream.fencingToken);
+    if (stream !== undefined) return topicOf(stream, stream.sharding?.shardCount, stream.forks.length > 0);
     return this.#clock.monotonicMs() - known.checkedMs < freshMs ? known : undefined;
   }
 
@@ -118,10 +126,10 @@ export class TopicDirectory {
   }
 
   async #find(topic: string, context: RequestContext): Promise<Topic> {
-    const { stream } = await this.#api.call('GetStream', { name: topic }, context);
+    const { stream, epochs } = await this.#api.call('GetStream', { name: topic }, context);
     if (this.#known.size >= knownMax) this.#known.clear();
     const known = {
-      ...topicOf(stream?.shardCount, stream?.config, stream?.fencingToken),
+      ...topicOf(stream ?? {}, stream?.shardCount, epochs.length !== 1),
       checkedMs: this.#clock.monotonicMs(),
     };
     this.#known.set(topic, known);
@@ -130,9 +138,9 @@ export class TopicDirectory {
 }
 
 function topicOf(
+  { config = {}, fencingToken = '', epoch }: FirstShard,
   shardCount = 1,
-  config: Pick<StreamConfig, 'time' | 'timeZone' | 'rateLimit'> = {},
-  fencingToken = '',
+  isRestored = false,
 ): Topic {
   const time = { mode: timeModes.find((mode) => mode === config.time), zone: config.timeZone || undefined };
   return {
@@ -140,5 +148,6 @@ function topicOf(
     time,
     rateLimit: config.rateLimit || undefined,
     isFenced: fencingToken !== '',
+    topicEpoch: isRestored ? undefined : epoch,
   };
 }

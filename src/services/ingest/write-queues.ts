@@ -66,7 +66,7 @@ export class WriteQueues {
     if (write.producer !== undefined || body.bytes.length >= groupBytes) return void this.#send([write]);
     // The token is part of the key, because an append carries one token: the leader checks it, and revoking it fails
     // the append.
-    const key = `${topic} ${routing.shardCount} ${routing.hasLabelCodec} ${write.plan?.id ?? 0} ${write.isKeyed === true} ${write.holder ? write.format.name : ''} ${context.authorization ?? ''}`;
+    const key = `${topic} ${write.topicEpoch ?? 0} ${routing.shardCount} ${routing.hasLabelCodec} ${write.plan?.id ?? 0} ${write.isKeyed === true} ${write.holder ? write.format.name : ''} ${context.authorization ?? ''}`;
     const known = this.#queues.get(key);
     const queue = known ?? {
       writes: [],

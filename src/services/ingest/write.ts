@@ -28,6 +28,7 @@ export interface Holder {
 
 export interface Write {
   readonly topic: string;
+  readonly topicEpoch?: number | undefined;
   readonly format: Format<never, RecordWriter, unknown>;
   readonly options: unknown;
   readonly body: WriteBody;

@@ -86,6 +86,7 @@ export interface AppendOrigin extends Pick<CallContext, 'isLocal' | 'ownAppendPr
 /** An append of a batch that this node has made. It has the fields of an AppendRequest, and needs no decoding. */
 export interface OwnAppend extends Pick<AppendRequest, 'stream' | 'producer' | 'paced' | 'fromIngest' | 'id'> {
   readonly keyed?: true;
+  readonly topicEpoch?: number | undefined;
   readonly batch: Omit<RecordBatch, 'payload'> & { readonly compressed: Buffer };
 }
 
@@ -179,10 +180,12 @@ export class AppendHandler {
       const change = request.checkpoint && verifyCheckpointChange(request.checkpoint, payloadBytes, { crc32, limits });
 
       // 5. Propose the command, and wait until it is applied. A retry may have been stored under earlier masks.
-      const commandOf = (stream: StreamView): ProducerCommand =>
-        batch
+      const commandOf = (stream: StreamView): ProducerCommand => {
+        if (this.#parts.featureLevel() >= sixthFeatureLevel) requireTopicEpoch(stream, request);
+        return batch
           ? this.#withKeyedMark(appendCommand(stream, batch, request, limits, change), stream, request)
           : updateProducerCommand(stream, request, limits, change);
+      };
       let applied = await this.#propose(request.stream, commandOf, signal, origin.queuePosition);
       if (sent && masks && applied.type === 'refused' && applied.reason === 'PRODUCER_CONFLICT') {
         const forms = await masks.earlierForms(request.stream, sent, limits);
@@ -442,6 +445,13 @@ export class AppendHandler {
  */
 function mayBeKeyed({ keyed, fromIngest, producer, checkpoint }: AppendOptions): boolean {
   return keyed === true || (checkpoint === undefined && (fromIngest !== true || producer !== undefined));
+}
+
+/** A restored shard is not checked, because it may serve a topic whose id it does not have. @throws LogboomError STREAM_NOT_FOUND */
+function requireTopicEpoch({ name, epoch, forks, sharding }: StreamView, { topicEpoch }: AppendOptions): void {
+  if (topicEpoch === undefined || forks.length > 0 || topicEpoch === (sharding?.topicId ?? epoch)) return;
+  const message = `The topic of ${JSON.stringify(name)} was deleted and created again; send the records again.`;
+  throw new LogboomError('STREAM_NOT_FOUND', message, { facts: { stream: name } });
 }
 
 function parseOwnAppend(request: OwnAppend): ParsedAppend {

@@ -27,6 +27,7 @@ export interface AppendRequest {
   readonly fromIngest: boolean;
   readonly keyed: boolean;
   readonly id: AppendId | undefined;
+  readonly topicEpoch: number | undefined;
 }
 
 /** One append of a session: an AppendSessionRequest, or a SessionAppend in one, which is encoded alike. */
@@ -102,6 +103,7 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
     let fromIngest = false;
     let keyed = false;
     let id: AppendId | undefined;
+    let topicEpoch: number | undefined;
     while (reader.next()) {
       switch (reader.field) {
         case 1:
@@ -146,6 +148,9 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
           once(id, 'id');
           id = appendId.read(reader.message());
           break;
+        case 14:
+          topicEpoch = reader.uint64();
+          break;
         default:
           reader.skip();
       }
@@ -165,6 +170,7 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
       paced,
       fromIngest,
       keyed,
+      topicEpoch,
       id,
     };
   });
