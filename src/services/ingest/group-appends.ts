@@ -31,7 +31,11 @@ type Stored = Awaited<ReturnType<IngestApi['append']>>;
 
 /** One batch, through all its attempts. */
 interface Append {
-  readonly request: Omit<Request, 'stream' | 'id' | 'topicEpoch'> & { stream: string; id: Request['id']; topicEpoch: number | undefined };
+  readonly request: Omit<Request, 'stream' | 'id' | 'topicEpoch'> & {
+    stream: string;
+    id: Request['id'];
+    topicEpoch: number | undefined;
+  };
   /** An attempt has failed in a way that may have stored the batch. */
   isUncertain: boolean;
   /** The stream would not recognize another attempt. */
@@ -189,5 +193,14 @@ function requestOf(
   const stream = plan ? streamOf(plan, shard) : shardName(topic, shard);
   const target = plan?.targets.get(topicOfStream(stream));
   const { topicEpoch } = typeof target === 'object' ? target : write;
-  return { stream, batch, producer, id: undefined, topicEpoch, paced: true, fromIngest: true, ...(isKeyed && { keyed: isKeyed }) };
+  return {
+    stream,
+    batch,
+    producer,
+    id: undefined,
+    topicEpoch,
+    paced: true,
+    fromIngest: true,
+    ...(isKeyed && { keyed: isKeyed }),
+  };
 }

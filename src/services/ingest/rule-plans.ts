@@ -129,7 +129,12 @@ export class RulePlans {
     const targets = new Map<string, Target | string>();
     let firstShard = topicShardsMax;
     for (const [name, target] of new Map(found)) {
-      targets.set(name, typeof target === 'string' ? target : { firstShard, shardCount: target.shardCount, topicEpoch: target.topicEpoch });
+      targets.set(
+        name,
+        typeof target === 'string'
+          ? target
+          : { firstShard, shardCount: target.shardCount, topicEpoch: target.topicEpoch },
+      );
       if (typeof target !== 'string') firstShard += target.shardCount;
     }
     return { id: (this.#lastId += 1), text, topic, targets, isFinal: false };

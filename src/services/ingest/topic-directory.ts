@@ -137,11 +137,7 @@ export class TopicDirectory {
   }
 }
 
-function topicOf(
-  { config = {}, fencingToken = '', epoch }: FirstShard,
-  shardCount = 1,
-  isRestored = false,
-): Topic {
+function topicOf({ config = {}, fencingToken = '', epoch }: FirstShard, shardCount = 1, isRestored = false): Topic {
   const time = { mode: timeModes.find((mode) => mode === config.time), zone: config.timeZone || undefined };
   return {
     shardCount: Math.max(1, shardCount),

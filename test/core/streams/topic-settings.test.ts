@@ -88,6 +88,14 @@ test('all settings are stored together, with and without each of the fields that
         { type: 'create-stream', ...creation, ...marks },
         { type: 'create-shard', ...creation, sharding, ...marks },
       ]),
+      ...subsetsOf({ expectedKafkaConfigs: 'y'.repeat(kafkaConfigsBytesMax) }).map((expected): StreamsCommand => ({
+        type: 'update-stream',
+        streamId: 1,
+        fencingToken: 'f',
+        expectedFencingToken: 'e',
+        ...change,
+        ...expected,
+      })),
       ...subsetsOf({ askedShards: 4 }).map((asked): StreamsCommand => ({
         type: 'update-shard',
         streamId: 1,

@@ -245,18 +245,23 @@ test('a write of which a part is stored waits for the rate limit, so that its se
   expect((await node.api.call('GetStream', { name: 'slow' }, {})).stream?.nextSeq).toBe(2);
 });
 
-test.each([1, 2, 7])('sources reach their shards at once in a topic of 3 that had %i before its deletion', async (shards) => {
-  const { api } = (await startTestNode()).node;
-  // The clock stands still, so the sink never finds its entry too old.
-  const clock = Object.create(nodeEnvironmentParts.clock, { monotonicMs: { value: () => 0 } }) as Clock;
-  const { write } = sinkOn(api, [], { environment: { ...nodeEnvironmentParts, clock, logger: noLogger, metrics: noMetrics } });
-  const countsAfterWrite = async (name: string): Promise<number[] | undefined> => {
-    await write(name, [...'abcdefghijkl'].join(' '));
-    return (await api.call('GetTopic', { name }, {})).topic?.shards.map(({ nextSeq }) => nextSeq);
-  };
-  await api.call('CreateTopic', { name: 'web', shards }, {});
-  await countsAfterWrite('web');
-  await api.call('DeleteTopic', { name: 'web' }, {});
-  for (const name of ['web', 'new']) await api.call('CreateTopic', { name, shards: 3 }, {});
-  expect(await countsAfterWrite('web')).toEqual(await countsAfterWrite('new'));
-});
+test.each([1, 2, 7])(
+  'sources reach their shards at once in a topic of 3 that had %i before its deletion',
+  async (shards) => {
+    const { api } = (await startTestNode()).node;
+    // The clock stands still, so the sink never finds its entry too old.
+    const clock = Object.create(nodeEnvironmentParts.clock, { monotonicMs: { value: () => 0 } }) as Clock;
+    const { write } = sinkOn(api, [], {
+      environment: { ...nodeEnvironmentParts, clock, logger: noLogger, metrics: noMetrics },
+    });
+    const countsAfterWrite = async (name: string): Promise<number[] | undefined> => {
+      await write(name, [...'abcdefghijkl'].join(' '));
+      return (await api.call('GetTopic', { name }, {})).topic?.shards.map(({ nextSeq }) => nextSeq);
+    };
+    await api.call('CreateTopic', { name: 'web', shards }, {});
+    await countsAfterWrite('web');
+    await api.call('DeleteTopic', { name: 'web' }, {});
+    for (const name of ['web', 'new']) await api.call('CreateTopic', { name, shards: 3 }, {});
+    expect(await countsAfterWrite('web')).toEqual(await countsAfterWrite('new'));
+  },
+);

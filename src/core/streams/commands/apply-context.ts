@@ -29,6 +29,10 @@ export function streamGone(streamId: number): RefusedResult {
   return refused('STREAM_NOT_FOUND', 'The stream was deleted.', { stream_id: streamId });
 }
 
+export function overtaken(name: string): RefusedResult {
+  return refused('TOPIC_CHANGE_INTERRUPTED', `${JSON.stringify(name)} was changed concurrently by another request.`);
+}
+
 export function isShard({ name }: StreamState, command: 'update' | 'delete'): RefusedResult {
   const topic = topicOfStream(name);
   const [what, method] =

@@ -36,6 +36,8 @@ export interface UpdateStreamCommand extends ConfigChange {
   readonly fencingToken: string | undefined;
   /** The update applies only if the stream has this token. An empty text means no token. */
   readonly expectedFencingToken: string | undefined;
+  /** The update applies only if the stream has these. The field needs feature level 6. */
+  readonly expectedKafkaConfigs?: string | undefined;
 }
 
 export interface DeleteStreamCommand {

@@ -4,7 +4,7 @@
  */
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
-import { refused, streamGone, type ApplyContext } from './apply-context.js';
+import { overtaken, streamGone, type ApplyContext } from './apply-context.js';
 import type {
   CreateShardCommand,
   DeleteShardCommand,
@@ -132,10 +132,6 @@ export function applyMarkKeyed(command: MarkKeyedCommand, context: ApplyContext)
   stream.isKeyed = true;
   context.streams.store(stream, context.transaction);
   return { type: 'stream-updated', stream: viewOf(stream) };
-}
-
-function overtaken(name: string): StreamsResult {
-  return refused('TOPIC_CHANGE_INTERRUPTED', `${JSON.stringify(name)} was changed concurrently by another request.`);
 }
 
 export function encodeDeleteShard(command: DeleteShardCommand): readonly HeaderField[] {

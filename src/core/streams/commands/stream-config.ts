@@ -34,7 +34,7 @@ type GroupedField = Exclude<keyof LaterConfigFields, 'protected' | 'keepAll' | '
 /**
  * The optional fields of a header, in their stored order, each with the first setting of its group. A group is written whole, and
  * needs the feature level of that setting. The mark of an automatic creation follows them, then the protection, `keepAll` and
- * Kafka's configs. The last field is `hasUid` in a creation, and `askedShards` in an update.
+ * Kafka's configs. The last field is `hasUid` in a creation, and `askedShards` or `expectedKafkaConfigs` in an update.
  */
 const groupOfField: Readonly<Record<GroupedField, TopicSettingName>> = {
   indexDisabled: 'indexDisabled',
@@ -58,7 +58,12 @@ export function encodeOptionalConfig(command: StreamsCommand, level: number): re
   const change = 'config' in command ? changedConfig(command.config, {}) : command;
   const grouped = optionalFields.map((field) => change[field] ?? null);
   const isAutomatic = 'config' in command && command.isAutomatic === true;
-  const last = 'config' in command ? command.hasUid : 'askedShards' in command ? command.askedShards : undefined;
+  const last =
+    'config' in command
+      ? command.hasUid
+      : command.type === 'update-shard'
+        ? command.askedShards
+        : command.expectedKafkaConfigs;
   if (last !== undefined) {
     requireFeatureLevel("a topic's uid and asked shards", sixthFeatureLevel, level);
     return [
@@ -111,6 +116,8 @@ export function withOptionalConfig(command: StreamsCommand, header: HeaderReader
   const change: LaterConfigFields = { ...grouped, protected: isProtected, keepAll, kafkaConfigs };
   if (command.type === 'update-shard' && !header.isAtEnd)
     return { ...command, ...change, askedShards: header.integer() };
+  if (command.type === 'update-stream' && !header.isAtEnd)
+    return { ...command, ...change, expectedKafkaConfigs: header.text() };
   if (!('config' in command)) return { ...command, ...change };
   const hasUid = !header.isAtEnd && header.boolean();
   const marks = { ...(isAutomatic && { isAutomatic }), ...(hasUid && { hasUid }) };

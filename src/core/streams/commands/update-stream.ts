@@ -1,6 +1,6 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
-import { fencingMismatch, isShard, shardClosed, streamGone, type ApplyContext } from './apply-context.js';
+import { fencingMismatch, isShard, overtaken, shardClosed, streamGone, type ApplyContext } from './apply-context.js';
 import type { UpdateStreamCommand } from './commands.js';
 import { refusedByKeepAll } from './keep-all.js';
 import { refusedByProtection } from './protection.js';
@@ -38,6 +38,8 @@ export function applyUpdateStream(command: UpdateStreamCommand, context: ApplyCo
   if (command.expectedFencingToken !== undefined && command.expectedFencingToken !== stream.fencingToken) {
     return fencingMismatch(stream);
   }
+  const { kafkaConfigs = '' } = stream.config;
+  if ((command.expectedKafkaConfigs ?? kafkaConfigs) !== kafkaConfigs) return overtaken(stream.name);
   const config = changedConfig(stream.config, command);
   const refusal = refusedByProtection(stream, command) ?? refusedByKeepAll(stream.name, config);
   if (refusal !== undefined) return refusal;

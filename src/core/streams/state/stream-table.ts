@@ -216,7 +216,10 @@ export function recoveryUnderWay(stream: string): string {
 export function hiddenError(stream: StreamView): LogboomError {
   const { name, epoch, sharding } = stream;
   if (isOfPartialTopic(stream) && !sharding?.isDeleting) {
-    const [topic, shards] = [topicOfStream(name), sharding?.plannedShards ? `${sharding.plannedShards} shards` : 'shards'];
+    const [topic, shards] = [
+      topicOfStream(name),
+      sharding?.plannedShards ? `${sharding.plannedShards} shards` : 'shards',
+    ];
     const message =
       `Topic ${JSON.stringify(topic)} is being created, and appears when it has all its ${shards}. ` +
       `If it does not, \`logboom topic create ${topic} --if-not-exists\` shows why.`;

@@ -63,7 +63,9 @@ export class TopicChanges {
     // A node of an earlier release would show a topic that counts no shard, and the shards of revision 0.
     const counted = this.#isAtSixthLevel ? 0 : 1;
     const shardingOf = (epoch: number): Sharding | undefined =>
-      shards === 1 ? undefined : { ...shardingOfOne(epoch), revision: counted, shardCount: counted, plannedShards: shards };
+      shards === 1
+        ? undefined
+        : { ...shardingOfOne(epoch), revision: counted, shardCount: counted, plannedShards: shards };
     const withDefault = withLimitsOf(config, this.#parts.localLimits.defaultOf(name));
     for (;;) {
       const { stream, created } = await this.#parts.streams.createShard(name, withDefault, shardingOf, origin);
@@ -162,13 +164,20 @@ export class TopicChanges {
         { facts: { field: 'shards', value: shards, min: shardCount, max: topicShardsMax } },
       );
     }
+    const { kafkaConfigs = '' } = first.config;
+    if ((request.expectedKafkaConfigs ?? kafkaConfigs) !== kafkaConfigs) {
+      const message = `Another request has changed the Kafka configs of topic ${JSON.stringify(name)}; read them again.`;
+      throw new LogboomError('METADATA_VERSION_MISMATCH', message, { facts: { topic: name } });
+    }
     const config = { ...pickSettings(request, topicSettingNames), kafkaConfigs: kafkaConfigsAfter(first, request) };
     if (first.sharding !== undefined || shards > 1) {
       const askedShards = this.#isAtSixthLevel ? (request.shards ?? first.askedShards ?? shardCount) : undefined;
       return this.#write(first, { plannedShards: Math.max(plannedShards, shards) }, { ...config, askedShards });
     }
-    const unfenced = { fencingToken: undefined, expectedFencingToken: undefined };
-    return this.#parts.streams.update(name, { type: 'update-stream', streamId: first.id, ...config, ...unfenced });
+    // A topic of one shard has no revision that could show another change of its Kafka configs.
+    const expectedKafkaConfigs = config.kafkaConfigs === undefined ? undefined : kafkaConfigs;
+    const conditions = { fencingToken: undefined, expectedFencingToken: undefined, expectedKafkaConfigs };
+    return this.#parts.streams.update(name, { type: 'update-stream', streamId: first.id, ...config, ...conditions });
   }
 
   /**

@@ -46,7 +46,8 @@ export class TopicFinisher {
   async #round(stopping: AbortSignal): Promise<void> {
     const { environment, featureLevel, partitions, shardSteps, topicChanges } = this.#parts;
     if (featureLevel() < fourthFeatureLevel) return;
-    const isDue = (stream: StreamView): boolean => stream.isClosed === true || isOfPartialTopic(stream) || isUnfinished(stream);
+    const isDue = (stream: StreamView): boolean =>
+      stream.isClosed === true || isOfPartialTopic(stream) || isUnfinished(stream);
     for (const { stream } of ledStreams(partitions, isDue)) {
       const { name } = stream;
       await attempt(environment, { name, stopping, warning }, (signal) =>

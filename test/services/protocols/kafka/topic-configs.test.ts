@@ -1,8 +1,8 @@
 /** What tools that manage topics as code rely on: configs that read back, assignments, and authorized operations. */
 import { expect, test, vi } from 'vitest';
 import { noLogger, type Logger } from '../../../../src/lib/base/ports/logger.js';
-import { changedSettingsOf } from '../../../../src/services/protocols/kafka/cluster/config-changes.js';
-import { knownConfigs } from '../../../../src/services/protocols/kafka/cluster/known-configs.js';
+import { changedSettingsOf, warnOfSurprises } from '../../../../src/services/protocols/kafka/cluster/config-changes.js';
+import { knownConfigs, validValue } from '../../../../src/services/protocols/kafka/cluster/known-configs.js';
 import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { incrementalSettingsOf } from '../../../../src/services/protocols/kafka/cluster/mirror-sync.js';
 import type { KafkaClusterParts } from '../../../../src/services/protocols/kafka/cluster/topics.js';
@@ -23,6 +23,15 @@ const resourceOf = (resourceName: string) => ({ resourceType: 2, resourceName })
 /** Null deletes a config. */
 const listOf = (configs: Configs) =>
   Object.entries(configs).map(([name, value]) => ({ name, value, configOperation: Number(value === null) }));
+
+/** MirrorMaker deletes what the source topic lacks, and sends the source's default with each deletion. */
+const syncOf = (overrides: Configs = {}) =>
+  Object.entries({
+    'cleanup.policy': 'delete',
+    'retention.ms': '604800000',
+    'retention.bytes': '-1',
+    'flush.ms': '9',
+  }).map(([name, value]) => ({ name, value: overrides[name] ?? value, configOperation: Number(!(name in overrides)) }));
 
 async function change(client: KafkaClient, topic: string, configs: Configs): Promise<number | undefined> {
   const resources = [{ ...resourceOf(topic), configs: listOf(configs) }];
@@ -98,9 +107,9 @@ test("MirrorMaker's sync takes back only what it has set, and a copy without a r
     },
   });
   const client = await connect();
-  const deletions = Object.fromEntries([...knownConfigs.keys()].map((name) => [name, null]));
   const synced = async (name: string, overrides: Configs = {}): Promise<unknown> => {
-    expect(await change(client, name, { ...deletions, ...overrides })).toBe(ErrorCode.none);
+    const resources = [{ ...resourceOf(name), configs: syncOf(overrides) }];
+    expect((await client.call(incrementalAlterConfigs, { resources })).responses).toMatchObject([{ errorCode: 0 }]);
     const { config } = (await node.api.call('GetTopic', { name }, {})).topic!;
     return config?.keepAll ? 'compact' : config?.retentionAgeMs;
   };
@@ -119,8 +128,8 @@ test("MirrorMaker's sync takes back only what it has set, and a copy without a r
   ] as const)
     expect([await synced('mirror', overrides), await synced('mirror')]).toEqual(expected);
 
-  // A person's request is no sync, although it deletes a config that is not set.
-  await change(client, 'month', { 'retention.ms': null, 'segment.ms': null });
+  // A person's request is no sync, however many configs it deletes that are not set.
+  await change(client, 'month', Object.fromEntries([...knownConfigs.keys()].map((name) => [name, null])));
   expect(await synced('month')).toBe(0);
 
   const defaults = [...knownConfigs].flatMap(([name, [, value]]) => (value === undefined ? [] : { name, value }));
@@ -162,18 +171,57 @@ test('a change of one limit does not send the other again, which another client 
   });
 });
 
-test('below feature level 6, configs act and are not stored', () => {
+test('below feature level 6, configs act, and those that are dropped are logged', () => {
   const { configuration } = loadConfiguration({ flags: ['--data-dir=unused'] });
   const configs = listOf({ 'retention.ms': '5', 'segment.ms': '1' });
   expect(changedSettingsOf({ configuration, featureLevel: () => 5 }, configs, {})).toEqual({ retentionAgeMs: 5 });
+  const warn = vi.fn();
+  for (const level of [5, 6]) {
+    const parts = { configuration, featureLevel: () => level, environment: { logger: { warn } } };
+    warnOfSurprises(parts as unknown as KafkaClusterParts, 'web', { configs, present: {}, change: {} });
+  }
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('not stored'), { topic: 'web', configs: 'segment.ms' }]]);
+});
+
+test.each([
+  ['min.insync.replicas', '1', '0'],
+  ['segment.ms', '1', 'abc'],
+  ['segment.bytes', '2147483647', '2147483648'],
+  ['flush.ms', '9223372036854775807', '9223372036854775808'],
+  ['delete.retention.ms', '0', '-1'],
+  ['local.retention.ms', '-2', '-3'],
+  ['compression.gzip.level', '-1', '0'],
+  ['compression.zstd.level', '22', '23'],
+  ['min.cleanable.dirty.ratio', '1', '1.01'],
+  ['min.cleanable.dirty.ratio', '.5', '0.2.3'],
+  ['leader.replication.throttled.replicas', '*', '*,0:1'],
+])('%s may be %s, and not %s', (name, valid, invalid) => {
+  expect(validValue(name, valid)).toBe(valid);
+  expect(() => validValue(name, invalid)).toThrow(`${name} is a`);
+});
+
+test('every default is a valid value', () => {
+  for (const [name, [, value]] of knownConfigs) if (value !== undefined) expect(validValue(name, value)).toBe(value);
+});
+
+test('simultaneous changes of the configs of a topic all read back', async () => {
+  const { connect } = await startKafkaNode();
+  const names = ['flush.ms', 'segment.ms', 'delete.retention.ms', 'retention.bytes'];
+  const clients = await Promise.all(names.map(() => connect()));
+  for (const numPartitions of [1, 2]) {
+    const topic = `of-${numPartitions}`;
+    await clients[0]!.call(createTopics, { topics: [{ name: topic, numPartitions }] });
+    const codes = await Promise.all(names.map((name, at) => change(clients[at]!, topic, { [name]: '77' })));
+    expect(codes).toEqual([0, 0, 0, 0]);
+    expect(await ownConfigs(clients[0]!, topic)).toMatchObject(Object.fromEntries(names.map((name) => [name, '77'])));
+  }
 });
 
 test('below feature level 6, a sync lifts a short retention that the source has dropped', () => {
   const { configuration } = loadConfiguration({ flags: ['--data-dir=unused'] });
   const cluster = { settings: { agreed: configuration } };
   const parts = { configuration, cluster, featureLevel: () => 5 } as unknown as KafkaClusterParts;
-  const deletions = listOf(Object.fromEntries([...knownConfigs.keys()].map((name) => [name, null])));
-  expect(incrementalSettingsOf(parts, deletions, { retentionAgeMs: 1000 }, 'web')).toMatchObject({ retentionAgeMs: 0 });
+  expect(incrementalSettingsOf(parts, syncOf(), { retentionAgeMs: 1000 }, 'web')).toMatchObject({ retentionAgeMs: 0 });
 });
 
 test('a replica assignment gives the number of partitions', async () => {

@@ -1,4 +1,5 @@
 /** Serves DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. */
+import { isLogboomError } from '../../../../lib/base/errors.js';
 import { shortensRetention } from '../../../../lib/base/topic-settings.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler, type Handler, type KafkaCall } from '../wire/handler.js';
@@ -101,14 +102,22 @@ async function alter(
     requireAdmin(parts, 'UpdateTopic', name, call.context);
     if (counts.get(keyOf(resource)) !== 1)
       throw new KafkaRefusal(ErrorCode.invalidRequest, 'name each topic only once');
-    const { config } = await findTopic(parts, name, call.context);
-    const change = changeOf(parts, configs, config ?? {}, name);
-    if (validateOnly && config?.protected && shortensRetention(config, change))
-      throw new KafkaRefusal(ErrorCode.policyViolation, `topic ${name} is protected against a shorter retention`);
-    if (validateOnly) return {};
-    await parts.api.call('UpdateTopic', { name, ...change }, call.context);
-    warnOfSurprises(parts, name, config ?? {}, change);
-    return {};
+    // A round is repeated only because another client's change has succeeded.
+    for (;;) {
+      const { config } = await findTopic(parts, name, call.context);
+      const change = changeOf(parts, configs, config ?? {}, name);
+      if (validateOnly && config?.protected && shortensRetention(config, change))
+        throw new KafkaRefusal(ErrorCode.policyViolation, `topic ${name} is protected against a shorter retention`);
+      if (validateOnly) return {};
+      const expectedKafkaConfigs = config?.kafkaConfigs ?? '';
+      try {
+        await parts.api.call('UpdateTopic', { name, ...change, expectedKafkaConfigs }, call.context);
+        warnOfSurprises(parts, name, { configs, present: config ?? {}, change });
+        return {};
+      } catch (error) {
+        if (!isLogboomError(error, 'METADATA_VERSION_MISMATCH')) throw error;
+      }
+    }
   });
   return { responses };
 }

@@ -29,6 +29,8 @@ export const isDeletion = ({ configOperation }: KafkaConfigChange): boolean => c
 export const retentionGroup: readonly string[] = [policyName, ...retentionNames.map(configNameOf)];
 export const tierGroup: readonly string[] = [switchName, ...localLimitNames.map(configNameOf)];
 
+export const acts = ({ name }: KafkaConfigChange): boolean => retentionGroup.includes(name) || tierGroup.includes(name);
+
 /** Returns all settings, for AlterConfigs. A setting that the configs omit has no limit. @throws KafkaRefusal */
 export function allSettingsOf(
   parts: NodeParts,
@@ -116,13 +118,26 @@ function changeForPolicy(value: string | null | undefined, present: TopicSetting
   return present.keepAll ? { keepAll: false } : {};
 }
 
-/** Warns of new configs that are only stored, although whoever sets them relies on their effect, and of an end of keep-all. */
+interface MadeChange {
+  readonly configs: readonly KafkaConfigChange[];
+  readonly present: TopicSettings;
+  readonly change: TopicSettings;
+}
+
+/** Warns of new configs that are dropped or only stored, although whoever sets them relies on their effect, and of an end of keep-all. */
 export function warnOfSurprises(
-  { configuration, environment: { logger } }: Pick<KafkaParts, 'configuration' | 'environment'>,
+  { configuration, featureLevel, environment: { logger } }: NodeParts & Pick<KafkaParts, 'environment'>,
   topic: string,
-  present: TopicSettings,
-  change: TopicSettings,
+  { configs, present, change }: MadeChange,
 ): void {
+  // A refusal would stop programs that earlier releases have served.
+  const dropped = configs.filter((config) => !acts(config) && !isDeletion(config) && config.value !== null);
+  if (featureLevel() < sixthFeatureLevel && dropped.length > 0) {
+    logger.warn(
+      'Kafka configs without an effect are not stored below feature level 6; finish the upgrade, and set them again',
+      { topic, configs: dropped.map(({ name }) => name).join() },
+    );
+  }
   const [before, after] = [parseConfigs(present.kafkaConfigs), parseConfigs(change.kafkaConfigs)];
   const isNew = (name: string, pattern: RegExp): boolean =>
     after.get(name) !== before.get(name) && pattern.test(after.get(name) ?? '');

@@ -2,18 +2,15 @@
 import { sixthFeatureLevel } from '../../../../lib/base/feature-level.js';
 import { mapSettings, retentionNames, type TopicSettings } from '../../../../lib/base/topic-settings.js';
 import { defaultRetentionOf } from '../../../../server/api/for-protocols.js';
-import { changedSettingsOf, isDeletion, retentionGroup, tierGroup, type KafkaConfigChange } from './config-changes.js';
+import { acts, changedSettingsOf, isDeletion, retentionGroup, type KafkaConfigChange } from './config-changes.js';
 import { configNameOf, storedConfigsOf } from './topic-configs.js';
 import type { KafkaClusterParts } from './topics.js';
 
-/** A copy of a topic with its defaults names over 20 configs, and a program's own topic a few. */
-const copiedConfigsMin = 15;
-
 /**
  * Returns the change for IncrementalAlterConfigs. Unless it is told to send the source's defaults, MirrorMaker deletes every config
- * that the source topic lacks, every ten minutes. Such a sync shows itself by naming many configs, and deleting some that neither act
- * nor are set. It takes back only what a Kafka client has set. The source's default is unknown, so a limit that is taken back rises
- * to that of a new topic, and never falls.
+ * that the source topic lacks, every ten minutes. Each of its deletions carries the source's value, also for configs that neither act
+ * nor are set here. Other tools send no value, or delete only what is set. A sync takes back only what a Kafka client has set, and a
+ * limit that is taken back rises to that of a new topic, and never falls.
  *
  * @throws KafkaRefusal
  */
@@ -28,8 +25,7 @@ export function incrementalSettingsOf(
   const unknown = parts.featureLevel() < sixthFeatureLevel ? retentionNames.map(configNameOf) : [];
   const deletesUnset = (config: KafkaConfigChange): boolean =>
     isDeletion(config) && !stored.has(config.name) && !unknown.includes(config.name);
-  const acts = ({ name }: KafkaConfigChange): boolean => retentionGroup.includes(name) || tierGroup.includes(name);
-  const isSync = configs.length >= copiedConfigsMin && configs.some((config) => deletesUnset(config) && !acts(config));
+  const isSync = configs.some((config) => deletesUnset(config) && !acts(config) && Boolean(config.value));
   if (!isSync) return changedSettingsOf(parts, configs, present);
   const meant = configs.filter((config) => !deletesUnset(config));
   const change = changedSettingsOf(parts, meant, present);
@@ -44,6 +40,9 @@ export function incrementalSettingsOf(
     ),
   };
 }
+
+/** A copy of a topic with its defaults names over 20 configs, and a program's own topic a few. Only a warning depends on this. */
+const copiedConfigsMin = 15;
 
 /** MirrorMaker leaves out what the source has from a broker's file, even where it copies the defaults. */
 export function warnOfIncompleteCopy(

@@ -104,7 +104,7 @@ async function create(
   const isNew = answer?.isNew ?? wasMissing;
   if (!isNew) throw new KafkaRefusal(ErrorCode.topicAlreadyExists, `topic ${name} already exists`);
   if (!validateOnly) {
-    warnOfSurprises(parts, name, {}, config);
+    warnOfSurprises(parts, name, { configs, present: {}, change: config });
     warnOfIncompleteCopy(parts, name, configs);
   }
   // MirrorMaker leaves out a retention that the source has from its broker, and shows nobody the answer.

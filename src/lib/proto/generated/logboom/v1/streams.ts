@@ -546,7 +546,14 @@ export interface AppendRequest {
     | boolean
     | undefined;
   /** A node sets this on an append that it may send again, from feature level 6 on. The leader ignores a client's id: clients use `producer`. */
-  readonly id: AppendId | undefined;
+  readonly id:
+    | AppendId
+    | undefined;
+  /**
+   * The listeners set this to the epoch of the first shard whose count they have chosen the shard by, unless that was restored.
+   * From feature level 6 on, a shard of another topic of that name refuses the append with STREAM_NOT_FOUND.
+   */
+  readonly topicEpoch?: number | undefined;
 }
 
 /** Names an append within its stream. An attempt whose id is stored gets the positions of the stored one. */
@@ -3665,6 +3672,7 @@ function createBaseAppendRequest(): AppendRequest {
     fromIngest: undefined,
     keyed: undefined,
     id: undefined,
+    topicEpoch: undefined,
   };
 }
 
@@ -3708,6 +3716,9 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     }
     if (message.id !== undefined) {
       AppendId.encode(message.id, writer.uint32(106).fork()).join();
+    }
+    if (message.topicEpoch !== undefined) {
+      writer.uint32(112).uint64(message.topicEpoch);
     }
     return writer;
   },
@@ -3829,6 +3840,14 @@ export const AppendRequest: MessageFns<AppendRequest> = {
             message.id = AppendId.decode(reader, reader.uint32());
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.topicEpoch = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3867,6 +3886,7 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     message.fromIngest = object.fromIngest ?? undefined;
     message.keyed = object.keyed ?? undefined;
     message.id = (object.id !== undefined && object.id !== null) ? AppendId.fromPartial(object.id) : undefined;
+    message.topicEpoch = object.topicEpoch ?? undefined;
     return message;
   },
 };

@@ -108,7 +108,11 @@ export interface UpdateTopicRequest {
     | boolean
     | undefined;
   /** As in StreamConfig. An empty text removes them. */
-  readonly kafkaConfigs?: string | undefined;
+  readonly kafkaConfigs?:
+    | string
+    | undefined;
+  /** Only when these are the topic's kafka_configs; otherwise METADATA_VERSION_MISMATCH. */
+  readonly expectedKafkaConfigs?: string | undefined;
 }
 
 export interface UpdateTopicResponse {
@@ -980,6 +984,7 @@ function createBaseUpdateTopicRequest(): UpdateTopicRequest {
     protected: undefined,
     keepAll: undefined,
     kafkaConfigs: undefined,
+    expectedKafkaConfigs: undefined,
   };
 }
 
@@ -1023,6 +1028,9 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     }
     if (message.kafkaConfigs !== undefined) {
       writer.uint32(106).string(message.kafkaConfigs);
+    }
+    if (message.expectedKafkaConfigs !== undefined) {
+      writer.uint32(114).string(message.expectedKafkaConfigs);
     }
     return writer;
   },
@@ -1144,6 +1152,14 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
             message.kafkaConfigs = reader.string();
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.expectedKafkaConfigs = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1174,6 +1190,7 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     message.protected = object.protected ?? undefined;
     message.keepAll = object.keepAll ?? undefined;
     message.kafkaConfigs = object.kafkaConfigs ?? undefined;
+    message.expectedKafkaConfigs = object.expectedKafkaConfigs ?? undefined;
     return message;
   },
 };
