@@ -56,7 +56,7 @@ function world(more: Partial<SinkParts> = {}, shardCount = 1) {
   const tasks: number[] = [];
   const leader = { admit: (_append: Append): Promise<void> | void => {} };
   const call = async (name: string, { stream, batch }: Append, context: RequestContext): Promise<object> => {
-    if (name !== 'Append') return { stream: { shardCount } };
+    if (name !== 'Append') return { stream: { shardCount }, epochs: [] };
     const texts = recordsOf(batch, 0).map(({ text }) => text);
     const append = { stream, text: texts.join(' '), batch, context };
     await leader.admit(append);

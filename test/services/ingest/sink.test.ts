@@ -167,7 +167,7 @@ test('only the sink is trusted with a batch, and only by its own node', async ()
 test('no body is decoded while the batches of others exceed the budget, or after its sender has left', async () => {
   const appends: (() => void)[] = [];
   const call = (name: string) =>
-    name === 'Append' ? new Promise((resolve) => appends.push(() => resolve({}))) : Promise.resolve({});
+    name === 'Append' ? new Promise((resolve) => appends.push(() => resolve({}))) : Promise.resolve({ epochs: [] });
   const decoded: string[] = [];
   const run = (_task: unknown, job: DecodeJob) => {
     decoded.push(Buffer.from(job.body).toString());
