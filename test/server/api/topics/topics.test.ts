@@ -211,7 +211,7 @@ test('nobody sees or writes to a topic before it has all its shards, and a sende
 
   // The first two syncs make the shards, and the next two show them.
   const listed: string[][] = [];
-  const { syncWith } = ShardSync.prototype;
+  const syncWith = Reflect.get(ShardSync.prototype, 'syncWith');
   const sync = vi.spyOn(ShardSync.prototype, 'syncWith').mockImplementation(async function (this: ShardSync, ...call) {
     await syncWith.apply(this, call);
     listed.push(await namesOf(streams.list()));
