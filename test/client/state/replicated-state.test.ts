@@ -6,7 +6,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { crc32 } from 'node:zlib';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { ClientError, LogboomClient } from '../../../src/client/index.js';
+import { ClientError, LogboomClient, LogboomError } from '../../../src/client/index.js';
 import type { ReplicatedState, ReplicatedStateOptions } from '../../../src/client/index.js';
 import { nodePorts } from '../../../src/client/common/ports.js';
 import { Connection } from '../../../src/client/routing/connection.js';
@@ -183,7 +183,8 @@ test('a conflict after an outage is decided again and stored once, unless the ca
   await created('outage');
   let skippedMs = 0;
   const clock = { ...nodePorts.clock, monotonicMs: () => nodePorts.clock.monotonicMs() + skippedMs };
-  const other = new LogboomClient({ address: node.node.addresses.grpc }, { ...nodePorts, clock });
+  const options = { address: node.node.addresses.grpc, deadlineMs: 60_000, retry: { initialDelayMs: 1 } };
+  const other = new LogboomClient(options, { ...nodePorts, clock });
   onTestFinished(() => other.close());
   const append = other.append.bind(other);
   const afterOutage: typeof append = async (...request) => {
@@ -199,6 +200,22 @@ test('a conflict after an outage is decided again and stored once, unless the ca
     reason: 'SEQ_MISMATCH',
   });
   expect(await instance.read()).toEqual(['rival', 'rival', 'after 2', 'rival']);
+
+  // Without a deadline of its own, an update that always loses ends too, and at once when it is aborted.
+  appending.mockImplementation(() => {
+    skippedMs += 1000;
+    return Promise.reject(new LogboomError('SEQ_MISMATCH', 'another writer came first'));
+  });
+  const decide = vi.fn(() => ['never']);
+  await expect(instance.update(decide)).rejects.toMatchObject({ reason: 'SEQ_MISMATCH' });
+  expect(decide).toHaveBeenCalledTimes(100);
+  const stop = new AbortController();
+  const stopping = vi.fn(() => {
+    stop.abort(new Error('enough'));
+    return ['never'];
+  });
+  await expect(instance.update(stopping, { signal: stop.signal })).rejects.toThrow('enough');
+  expect(stopping).toHaveBeenCalledTimes(1);
 });
 
 test('records that were deleted without a snapshot are an error, which a running instance mends', async () => {
