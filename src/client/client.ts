@@ -132,8 +132,8 @@ export class LogboomClient {
     const { logger } = options;
     this.#warn = (text) => (typeof logger?.warn === 'function' ? logger.warn(text) : ports.warn(text));
     this.#optionWarnings = new Warnings(this.#warn);
-    const place = { name: 'new LogboomClient()', key: 'new', rule: clientOptions };
-    this.#connection = withOptions(place, options, this.#optionWarnings, () => connectionOf(options, ports));
+    const place = { name: 'new LogboomClient()', key: 'new', rule: clientOptions, index: 0 };
+    this.#connection = withOptions(place, [options], this.#optionWarnings, () => connectionOf(options, ports));
     this.#sessionCalls = new SessionCalls(this.#connection);
     this.#ports = ports;
     this.#compressor = ports.makeCompressor();

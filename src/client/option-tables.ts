@@ -83,6 +83,7 @@ const writing = object<CheckpointWriterOptions>({ ...sending, keyed: flag, onRoo
 const reading = { ...bound, fromSeq: whole, sinceMs: number, last: whole, pageToken: text, maxBytes: whole };
 const read = call<ReadOptions>({ ...reading, reverse: flag, limit, expectedEpoch: whole, archive: text });
 const tail = call<TailOptions>({ ...reading, ...outages, resumeForMs: number });
+// Methods that share a rule warn only once together, so the others get copies.
 const [readTopic, tailTopic] = [{ ...read }, { ...tail }];
 
 export const clientRules = {

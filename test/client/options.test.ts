@@ -1,9 +1,20 @@
 /** Options that the client does not know, wrong values, and other habits from other libraries. */
+import { readdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import ts from 'typescript';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient, noLogger } from '../../src/client/index.js';
 import { ServedCommands } from '../cli/served-commands.js';
 
 const served = new ServedCommands(['--partitions=1']);
+
+const counter = {
+  name: 'v1',
+  initial: () => 0,
+  apply: (count: number) => count + 1,
+  serialize: String,
+  deserialize: Number,
+};
 
 function watched(options: object = {}): { client: LogboomClient; warnings: string[] } {
   const warnings: string[] = [];
@@ -57,37 +68,116 @@ test('the names of kafkajs, nats.js and S2 lead to ours, also in nested options'
   ]);
 });
 
-test('every method of the client and of its parts looks at its options', async () => {
-  const places = [['', served.client] as const, ...Object.entries(served.client)].flatMap(([part, api]) =>
-    Object.getOwnPropertyNames(Object.getPrototypeOf(api))
-      .filter((name) => !['constructor', 'close', 'address'].includes(name))
-      .map((name) => [part, name] as const),
-  );
-  expect(places.length).toBeGreaterThan(100);
-  const options = { mistake: true, signal: AbortSignal.abort() };
-  for (const [part, name] of places) {
-    const { client, warnings } = watched();
-    await client.close();
-    const api = (part === '' ? client : client[part as 'topics']) as never as Record<
-      string,
-      (...given: object[]) => unknown
-    >;
-    await (async () => api[name]!(options, options, options, options))().catch(() => {});
-    expect(warnings[0]).toContain(`${part && `${part}.`}${name}() does not know the option "mistake"`);
+test('a short name is not led to another word', () => {
+  const { client, warnings } = watched();
+  const signal = AbortSignal.abort();
+  client.read('t', { wait: 5, as: 'bytes', limti: 1, since: 1 } as never);
+  client.replicatedState('t', { from: 0, time: 1, signal } as never).catch(() => {});
+  client.topics.update('t', { name: 'n', count: 2, signal } as never).catch(() => {});
+  const unknown = warnings.filter((warning) => warning.includes('does not know'));
+  expect(unknown.map((warning) => /did you mean (.*)\?/.exec(warning)?.[1] ?? 'none')).toEqual([
+    ...['none', 'none', 'limit', 'sinceMs'],
+    ...['none', 'none'],
+    ...['none', 'shards'],
+  ]);
+});
+
+/** Returns the number of parameters of each `Class.method`, as the source declares them. */
+function parameterCounts(): Map<string, number> {
+  const folder = path.join(import.meta.dirname, '../../src/client');
+  const counts = new Map<string, number>();
+  for (const file of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
+    if (!file.endsWith('.ts')) continue;
+    const source = ts.createSourceFile(file, readFileSync(path.join(folder, file), 'utf8'), ts.ScriptTarget.Latest);
+    for (const { name, members } of source.statements.filter(ts.isClassDeclaration))
+      for (const method of members.filter(ts.isMethodDeclaration))
+        counts.set(`${name?.text}.${method.name.getText(source)}`, method.parameters.length);
   }
+  return counts;
+}
+
+test('every method checks its last parameter and no other, and keeps its name', async () => {
+  type Api = Record<string, (...given: unknown[]) => unknown>;
+  const { client, warnings } = watched();
+  await client.streams.create('every');
+  const state = await client.replicatedState('every', counter);
+  const consumer = client.consume('every', { group: 'g' });
+  await client.close();
+  const counts = parameterCounts();
+  const withoutOptions = ['constructor', 'close', 'stop', 'commit', 'markProcessed'];
+  const signal = AbortSignal.abort();
+  let tried = 0;
+  for (const [part, shown] of Object.entries({
+    client,
+    ...Object.fromEntries(Object.entries(client)),
+    state,
+    consumer,
+  })) {
+    for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(shown)))) {
+      if (typeof value !== 'function' || withoutOptions.includes(name)) continue;
+      // A client warns only so often.
+      const fresh = watched();
+      await fresh.client.close();
+      const api = { client: fresh.client, ...Object.fromEntries(Object.entries(fresh.client)), state, consumer }[
+        part
+      ] as unknown as Api;
+      const count = counts.get(`${shown.constructor.name}.${name}`)!;
+      const given = Array.from({ length: count }, (_, index) => ({ [`at${index}`]: true, signal }));
+      await (async () => api[name]!(...given))().catch(() => {});
+      const [first] = [...fresh.warnings, ...warnings.splice(0)];
+      expect(first).toContain(`${name}() does not know the option "at${count - 1}"`);
+      expect(api[name]!.name).toBe(name);
+      expect([count - 1, count]).toContain(api[name]!.length);
+      tried += 1;
+    }
+  }
+  expect(tried).toBeGreaterThan(120);
+});
+
+test('frozen, inherited and computed options work, and the check calls no getter', async () => {
+  const { client, warnings } = watched();
+  await client.topics.create('shapes', Object.freeze({ shards: 1 }));
+  await client.append('shapes', ['a', 'b']);
+  expect(await all(client.read('shapes', Object.create({ limit: 1 }) as object))).toHaveLength(1);
+  client.consume('shapes', Object.create({ group: 'g' }) as never);
+  let calls = 0;
+  const computed = {
+    get expectedEpoch(): undefined {
+      calls += 1;
+      return undefined;
+    },
+    get secret(): never {
+      throw new Error('not for the client');
+    },
+  };
+  client.read('shapes', computed);
+  expect(calls).toBe(0);
+  await client.topics.get('shapes', new AbortController().signal as never);
+  client.read('shapes', new Map([['limit', 1]]) as never);
+  expect(warnings).toEqual([
+    expect.stringContaining('read() does not know the option "secret"'),
+    'topics.get(): options must be a plain object, not an AbortSignal',
+    'read(): options must be a plain object, not a Map',
+  ]);
+});
+
+test('the errors of a callback and of an abort stay as they are beside a wrong value', async () => {
+  const { client } = watched();
+  await client.streams.create('own');
+  const state = await client.replicatedState('own', counter);
+  const own = new TypeError('of the caller');
+  const decide = (): never => {
+    throw own;
+  };
+  await expect(state.update(decide, { deadlineMs: null as never })).rejects.toBe(own);
+  const aborted = { signal: AbortSignal.abort(own), reverse: 1 as never };
+  await expect(all(client.read('own', aborted))).rejects.toBe(own);
 });
 
 test('a state and a consumer check their options, and their own calls cause no warning', async () => {
   const { client, warnings } = watched();
   await client.streams.create('quiet');
-  const state = await client.replicatedState('quiet', {
-    name: 'v1',
-    initial: () => 0,
-    apply: (count) => count + 1,
-    serialize: String,
-    deserialize: Number,
-    trim: true,
-  });
+  const state = await client.replicatedState('quiet', { ...counter, trim: true });
   await state.update(() => ['a'], { timeout: 5 } as never);
   await state.snapshot();
   const consumer = client.consume('quiet', { group: 'g', untilEnd: true });
@@ -145,7 +235,7 @@ test('without a usable logger, a warning goes to the process', () => {
 });
 
 test('a search in the place of LogQL is sent to compile()', async () => {
-  const { search } = served.client;
+  const { search } = watched().client;
   const advice = {
     reason: 'QUERY_INVALID',
     facts: { line: '1' },
@@ -157,7 +247,7 @@ test('a search in the place of LogQL is sent to compile()', async () => {
 });
 
 test('readers, tails, consumers and searches give back a stored key', async () => {
-  const { client } = served;
+  const { client } = watched();
   await client.topics.create('keyed');
   const appender = await client.topicAppender('keyed');
   await appender.append({ value: 'text', attributes: { 'kafka.key': 'é' } });

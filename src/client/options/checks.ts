@@ -15,6 +15,8 @@ interface Place {
   /** Places with the same key warn only once together. */
   readonly key: string;
   readonly rule: Rule;
+  /** The position of the options among the arguments. */
+  readonly index: number;
 }
 
 const warningsOf = new WeakMap<object, Warnings>();
@@ -34,11 +36,13 @@ export function checkMethods<Api>(prefix: string, { prototype }: { prototype: Ap
     const rule = rules[name] ?? call({});
     // Methods that share a rule may call each other, as `read` calls `readPages`.
     const first = Object.keys(rules).find((other) => rules[other] === rule) ?? name;
-    const place = { name: `${prefix}${name}()`, key: prefix + first, rule };
     const index = method.length - (rule.isRequired ? 1 : 0);
-    function checkedMethod(this: object, ...given: unknown[]): unknown {
-      return withOptions(place, given[index], warningsOf.get(this), () => method.apply(this, given));
-    }
+    const place = { name: `${prefix}${name}()`, key: prefix + first, rule, index };
+    // A proxy keeps the method's name and length, which spies and instrumentation read.
+    const checkedMethod = new Proxy(method, {
+      apply: (_, api: object, given: unknown[]) =>
+        withOptions(place, given, warningsOf.get(api), () => method.apply(api, given)),
+    });
     Object.defineProperty(prototype, name, { value: checkedMethod });
   }
 }
@@ -46,14 +50,15 @@ export function checkMethods<Api>(prefix: string, { prototype }: { prototype: Ap
 /** Checks the options, and returns the result of `work`, which may be a promise or an asynchronous generator. */
 export function withOptions<Result>(
   place: Place,
-  options: unknown,
+  given: readonly unknown[],
   warnings: Warnings | undefined,
   work: () => Result,
 ): Result {
+  const options = given[place.index];
   const problems = warnings === undefined ? [] : problemsOf(place, place.rule, options, '', warnings);
   if (problems.length === 0) return work();
   const fail = (error: unknown): never => {
-    throw explained(error, problems);
+    throw isOfCaller(error, given, options) ? error : explained(error, problems);
   };
   try {
     const result = work();
@@ -76,11 +81,12 @@ function problemsOf(place: Place, rule: Rule, value: unknown, path: string, warn
     return [problem];
   }
   const { fields } = rule;
-  if (fields === undefined || typeof value !== 'object') return [];
-  const options = value as Readonly<Record<string, unknown>>;
+  if (fields === undefined || typeof value !== 'object' || value === null) return [];
+  // Getters are not called, because they may throw or count.
+  const options = Object.getOwnPropertyDescriptors(value);
   const prefix = path && `${path}.`;
-  for (const name of Object.keys(options)) {
-    if (Object.hasOwn(fields, name) || options[name] === undefined) continue;
+  for (const name of Object.keys(value)) {
+    if (Object.hasOwn(fields, name) || (options[name]?.value ?? options[name]?.get) === undefined) continue;
     warnings.once(`${place.key} ${prefix}${name}`, () => {
       const known = Object.keys(fields);
       const meant = meantName(name, known);
@@ -91,20 +97,31 @@ function problemsOf(place: Place, rule: Rule, value: unknown, path: string, warn
   const problems: string[] = [];
   for (const name in fields) {
     const field = fields[name] as Rule;
-    if (options[name] !== undefined || field.isRequired)
-      problems.push(...problemsOf(place, field, options[name], prefix + name, warnings));
+    const own = options[name];
+    const isComputedOrInherited = own === undefined ? name in value : !('value' in own);
+    if (!isComputedOrInherited) problems.push(...problemsOf(place, field, own?.value, prefix + name, warnings));
   }
   return problems;
 }
 
-/** The errors of servers, of the network and of aborts stay as they are, and so do those that name the option. */
+/** An abort's reason and what a callback throws reach the caller as they are. A callback's TypeError cannot be told from ours. */
+function isOfCaller(error: unknown, given: readonly unknown[], options: unknown): boolean {
+  if (error instanceof ProtobufError) return false;
+  const values = Object.values(Object.getOwnPropertyDescriptors(options ?? {})).map(({ value }): unknown => value);
+  const isSource = (each: unknown): boolean =>
+    typeof each === 'function' || (each instanceof AbortSignal && each.reason === error);
+  return given.some(isSource) || values.some(isSource);
+}
+
+/** The errors of servers and of the network stay as they are, and so do those that name the option. */
 function explained(error: unknown, problems: readonly string[]): unknown {
   const message = problems.join('; ');
   if (error instanceof ProtobufError) return new TypeError(message, { cause: error });
   const Class = [TypeError, RangeError].find((each) => (error as Error | undefined)?.constructor === each);
   const { message: said = '' } = (error ?? {}) as Partial<Error>;
   if (Class === undefined || problems.some((problem) => said.includes(`${problem.split(' ')[0]} must`))) return error;
-  return new Class(`${message} (${said})`, { cause: error });
+  // Node's errors have a `code`.
+  return Object.assign(new Class(`${message} (${said})`, { cause: error }), error);
 }
 
 async function* failingWith(items: unknown, fail: (error: unknown) => never): AsyncGenerator {

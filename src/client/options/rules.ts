@@ -43,7 +43,11 @@ export const flag: Rule<boolean> = { wanted: 'true or false', fits: (value) => t
 export const nanos: Rule<bigint> = { wanted: 'a bigint', fits: (value) => typeof value === 'bigint' };
 export const callback: Rule<() => never> = { wanted: 'a function', fits: (value) => typeof value === 'function' };
 export const anyObject: Rule<never> = { wanted: 'an object', fits: isObject };
-const record: Rule<never> = { wanted: 'an object', fits: (value) => isObject(value) && !Array.isArray(value) };
+/** A Map or a signal in the place of the options has no names, and would be ignored in silence. */
+const record: Rule<never> = {
+  wanted: 'a plain object',
+  fits: (value) => isObject(value) && !(value instanceof Map || value instanceof AbortSignal || Array.isArray(value)),
+};
 export const list: Rule<never[]> = { wanted: 'an array', fits: Array.isArray };
 export const signal: Rule<AbortSignal> = {
   wanted: 'an AbortSignal',
