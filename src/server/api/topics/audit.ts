@@ -45,7 +45,14 @@ export type Update = Pick<UpdateStreamRequest, 'name'> & Partial<UpdateStreamReq
 /** A person without any right can repeat a refused sign-in, and must not displace other events with that. */
 const refusalMs = 60_000;
 /** The other fields of an update are the configuration. */
-const notConfiguration = new Set(['name', 'fencingToken', 'expectedFencingToken', 'expectedEpoch', 'deleteBeforeSeq']);
+const notConfiguration = new Set([
+  'name',
+  'fencingToken',
+  'expectedFencingToken',
+  'expectedEpoch',
+  'expectedKafkaConfigs',
+  'deleteBeforeSeq',
+]);
 
 export class Audit {
   readonly #parts: AuditParts;

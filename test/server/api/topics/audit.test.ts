@@ -23,7 +23,8 @@ test('changes are recorded with the name of the token, in a topic that no token 
   for (const name of ['web', 'app']) await call('CreateTopic', { name });
   for (const line of ['one', 'hunter2']) await append(call, 'web', [line]);
   await call('UpdateTopic', { name: 'web', retentionBytes: 1e9, rateLimit: 1e6, indexDisabled: false });
-  await call('UpdateTopic', { name: 'web', retentionBytes: 1e9 });
+  await call('UpdateTopic', { name: 'web', retentionBytes: 1e9, kafkaConfigs: 'flush.ms=1' });
+  await call('UpdateTopic', { name: 'web', kafkaConfigs: 'flush.ms=1', expectedKafkaConfigs: 'flush.ms=1' });
   await call('UpdateStream', { name: 'web', deleteBeforeSeq: 1 });
   const { erasure } = await call('Erase', { query: '{} |= "hunter2"' });
   await expect(call('DeleteTopic', { name: 'web', expectedEpoch: 1 })).rejects.toThrow();
@@ -35,6 +36,7 @@ test('changes are recorded with the name of the token, in a topic that no token 
   await eventually(async () =>
     expect((await search(node.api, query, context)).map((line): unknown => JSON.parse(line))).toEqual([
       { ...done, action: 'configure', changes },
+      { ...done, action: 'configure', changes: { kafka_configs: { from: null, to: 'flush.ms=1' } } },
       { ...done, action: 'delete-records', before_seq: 1 },
       { ...by, action: 'erase', erasure: erasure?.id, records: 1 },
       { ...done, action: 'delete', topics: ['app'], stream: 'app' },
@@ -61,7 +63,7 @@ test('changes are recorded with the name of the token, in a topic that no token 
   }
   await call('UpdateTopic', { name: audit, retentionAgeMs: 0 });
   await call('Erase', { query: '{}' });
-  await eventually(async () => expect(await search(node.api, query, context)).toHaveLength(7));
+  await eventually(async () => expect(await search(node.api, query, context)).toHaveLength(8));
 
   const text = await readFile(tokensFile, 'utf8');
   await writeFile(tokensFile, text.replace('"name":', '"concurrentQueries":5,"name":'));
