@@ -160,7 +160,8 @@ export class KafkaMethods {
   }
 
   #isEmpty({ entries }: GroupsState, group: string): boolean {
-    return entries.group(group).generation.get('external')?.isEpoch === true && !this.#coordination.hasMembers(group);
+    const newest = entries.group(group).generation.get('external');
+    return newest?.isConsumerProtocol === true && !this.#coordination.hasMembers(group);
   }
 
   /** Returns the member's topics. @throws LogboomError PERMISSION_DENIED */

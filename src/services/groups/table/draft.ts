@@ -96,7 +96,7 @@ export class GroupDraft {
     this.set('generation', 'native', generation, '');
     const lease = { member, timeoutMs, ...generation };
     if (kafka !== undefined) {
-      const memberEpoch = this.beginExternalGeneration({ isEpoch: true });
+      const memberEpoch = this.beginExternalGeneration({ isConsumerProtocol: true });
       return this.set('lease', stream, { ...lease, kafka: { ...kafka, memberEpoch } });
     }
     assert(this.checkpoint(stream) !== undefined, () => `group ${this.name}: ${stream} is leased without a checkpoint`);

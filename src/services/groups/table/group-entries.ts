@@ -27,8 +27,8 @@ export interface GroupGeneration {
 export interface NewestGeneration extends GroupGeneration {
   /** The members are not consumers, so no topics decide who may use the group. That takes `admin` on its name. */
   readonly isReserved?: true;
-  /** The generation is a member's epoch, so the group has last used Kafka's consumer protocol. */
-  readonly isEpoch?: true;
+  /** The group has last used Kafka's consumer protocol (KIP-848), so the generation is a member's epoch. */
+  readonly isConsumerProtocol?: true;
 }
 
 export interface StoredLease extends GroupGeneration {
