@@ -166,6 +166,11 @@ test('a deletion that a snapshot has cut short spares the shard of a later topic
   expect.soft(text).toContain('shard web#1 has 2 records of an earlier topic, which was deleted');
 
   const { call } = await start();
+  // The topic counts this shard of an earlier topic, so it takes appends that a stream which is not restored refuses.
+  const topicEpoch = (await call('GetStream', { name: 'web' })).stream?.epoch;
+  await append(call, 'web#1', 1, { topicEpoch });
+  await call('CreateTopic', { name: 'new' });
+  await expect(append(call, 'new', 1, { topicEpoch })).rejects.toThrow('send the records again');
   await call('DeleteStream', { name: 'web#1' });
   expect.soft((await call('UpdateTopic', { name: 'web', shards: 2 })).topic?.shards[1]?.nextSeq).toBe(0);
   await call('CreateTopic', { name: 'wide' });

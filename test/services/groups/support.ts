@@ -24,9 +24,9 @@ export const callsOf =
     api().call(name, request, context);
 
 /** One batch for each record, of about 100 bytes. */
-export async function append(call: Call, stream: string, count: number): Promise<void> {
+export async function append(call: Call, stream: string, count: number, fields: object = {}): Promise<void> {
   const records = new ProtobufWriter().message(1, new ProtobufWriter().string(1, 'x'.repeat(96))).finish();
-  for (let done = 0; done < count; done++) await call('Append', { stream, batch: { records } });
+  for (let done = 0; done < count; done++) await call('Append', { stream, batch: { records }, ...fields });
 }
 
 /** By shard. */

@@ -5,7 +5,7 @@ import { asSeq, type PartitionId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { latencyBoundsSeconds, type Counter, type Histogram } from '../../../lib/base/ports/metrics.js';
-import { isSystemStream, shardIndexOf } from '../../../lib/base/shards.js';
+import { isSystemStream, shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { Sealing } from '../../../core/sealing/sealing.js';
 import {
   acceptOwnBatch,
@@ -450,7 +450,9 @@ function mayBeKeyed({ keyed, fromIngest, producer, checkpoint }: AppendOptions):
 /** A restored shard is not checked, because it may serve a topic whose id it does not have. @throws LogboomError STREAM_NOT_FOUND */
 function requireTopicEpoch({ name, epoch, forks, sharding }: StreamView, { topicEpoch }: AppendOptions): void {
   if (topicEpoch === undefined || forks.length > 0 || topicEpoch === (sharding?.topicId ?? epoch)) return;
-  const message = `The topic of ${JSON.stringify(name)} was deleted and created again; send the records again.`;
+  const message =
+    `The topic of ${JSON.stringify(name)} was deleted and created again; send the records again. If this error stays, a backup has ` +
+    `brought back a shard of the other topic: save its records, because \`logboom topic update ${topicOfStream(name)} --shards N\` then replaces it.`;
   throw new LogboomError('STREAM_NOT_FOUND', message, { facts: { stream: name } });
 }
 
