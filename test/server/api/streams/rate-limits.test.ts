@@ -21,8 +21,8 @@ const slowed = async (node: TestNode): Promise<number> =>
 
 test('the shards of an unfinished growth take no share of the limit', async () => {
   const client = clientOf(await startTestNode());
-  await client.topics.create('web', { shards: 2 });
   leaveChangesUnfinished();
+  await client.topics.create('web', { shards: 2 });
   const mend = failSyncs(new LogboomError('DISK_FULL', 'the disk is full'));
   await expect(client.topics.update('web', { shards: 8 })).rejects.toThrow('the disk is full');
   mend();
