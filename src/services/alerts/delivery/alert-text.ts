@@ -36,8 +36,14 @@ export const titledStatus = (status: string): string => (status === 'firing' ? '
 
 export const alertsPage = ({ externalUrl }: TemplateGlobals): string => `${externalUrl}/#/alerts`;
 
+/** The engine cuts long texts by their bytes, so one may end within a colour code. */
+// oxlint-disable-next-line no-control-regex -- colour codes begin with ESC
+const cutColorCode = /\x1b(?:\[[\d;:]*|\(|\](?:8[^\x07\x1b]*\x1b?)?)?$/;
+
+const uncolored = (text: string): string => withoutColorCodes(text).replace(cutColorCode, '');
+
 const withoutColors = (texts: LabelSet): LabelSet =>
-  Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, withoutColorCodes(text)]));
+  Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, uncolored(text)]));
 
 export function alertText(notification: AlertNotification, globals: BodyGlobals): AlertText {
   const posted = postedAlert(notification, globals);
@@ -51,7 +57,7 @@ export function alertText(notification: AlertNotification, globals: BodyGlobals)
     summary,
     labels,
     annotations,
-    lines: samples.flatMap(({ line }) => withoutColorCodes(line) || []).join('\n'),
+    lines: samples.flatMap(({ line }) => uncolored(line) || []).join('\n'),
     value,
     link: posted.generatorURL.length <= linkLengthMax ? posted.generatorURL : alertsPage(globals),
     writtenLinks: Object.values(notification.writtenAnnotations).filter((text) => plainLink.test(text)),

@@ -138,6 +138,15 @@ test.each(['default', 'office', 'pager'] as const)(
   },
 );
 
+test('a line that is cut within a colour code arrives without its start', async () => {
+  const { send } = await fromManual('pager');
+  for (const code of ['\u001b[38;5;9m', '\u001b(B', '\u001b]8;;u\u001b\\'])
+    for (let length = 1; length < code.length; length++)
+      expect(await send(holding(`\u001b[1ma${code.slice(0, length)}`))).toMatchObject({
+        payload: { summary: 'Panic: a', custom_details: { lines: 'a\na\na' } },
+      });
+});
+
 test('PagerDuty gets the key of the trigger with the resolution, even after an erasure', async () => {
   const { send } = await fromManual('pager');
   const fired = (await send({ labels: { alertname: 'Panic', severity: 'critical' } })) as { dedup_key: string };
