@@ -89,3 +89,20 @@ test('a receiver that answers only 429 becomes a finding, and its alerts still g
   expect(receiver.taken.map(({ atMs }) => atMs)).toEqual(Array(6).fill(receiver.attemptsMs.at(-1)));
   expect(world.findings()).toEqual([]);
 });
+
+test('a 429 does not end the finding of a receiver that fails', async () => {
+  const { world, receiver } = await start(single, 1);
+  refuse(receiver, 500);
+  await world.pass(12);
+  refuse(receiver, 429, 1000);
+  await world.pass(20);
+  expect(gapsMs(receiver).at(-1)).toBe(1000);
+  expect(world.findings()).toEqual(['ALERT_RECEIVER_FAILING']);
+});
+
+test('an alert that is always refused does not hold back those that were merged with it', async () => {
+  const { world, receiver } = await start(merging, 3);
+  receiver.refuses = ({ labels }) => labels['alertname'] === 'A' && labels['host'] === '0';
+  await world.pass(300);
+  expect(stories(receiver)).toEqual(Array(5).fill('firing'));
+});

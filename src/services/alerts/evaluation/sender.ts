@@ -64,7 +64,7 @@ function assertSendable(due: readonly Due[], receiver: string): void {
 
 export class AlertSender {
   readonly receiver: Receiver;
-  /** The error of the last attempt, or an empty string after a success or a request for a short pause. */
+  /** The last error since the last success, or an empty string. A request for a short pause does not count. */
   lastError = '';
   readonly #parts: TermParts;
   readonly #presenter: Presenter;
@@ -201,10 +201,10 @@ export class AlertSender {
     }
     this.#nextAttemptMs = clock.monotonicMs() + pauseMs;
     if (isThrottled) this.#throttledMs += pauseMs;
-    const problem = isThrottled && this.#throttledMs <= throttledMsMax ? '' : problemOf(error);
-    if (problem !== '' && this.lastError === '')
-      logger.warn('a receiver does not take alerts', { receiver: name, detail: problem });
-    this.lastError = problem;
+    if (isThrottled && this.#throttledMs <= throttledMsMax) return;
+    if (this.lastError === '')
+      logger.warn('a receiver does not take alerts', { receiver: name, detail: problemOf(error) });
+    this.lastError = problemOf(error);
   }
 
   async #store(sent: readonly Due[]): Promise<void> {
