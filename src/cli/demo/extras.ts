@@ -1,4 +1,4 @@
-/** The demo's dashboard and alert rule. A second run leaves them as the user has changed them. */
+/** The demo's dashboard and alert rule. A second run keeps the user's changes to them, but silences the rule again. */
 import type { LogboomClient, RuleGroup, SavedView } from '../../client/index.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { dayMs } from '../../lib/base/units.js';

@@ -210,3 +210,12 @@ describe('the label receiver', () => {
     expect(world.findings()).toEqual([]);
   });
 });
+
+test('a rule that names no known receiver is a finding only while it is not silenced', async () => {
+  const { world } = await start();
+  await world.apply([{ alert: 'Lost', expr, labels: { receiver: 'gone' } }]);
+  await world.silence('Lost', 10);
+  expect(world.findings()).toEqual([]);
+  await world.pass(12);
+  expect(world.findings()).toEqual(['ALERT_RULE_FAILING']);
+});

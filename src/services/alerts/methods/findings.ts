@@ -4,7 +4,7 @@ import { sampleTopic } from '../../../lib/base/shards.js';
 import { finding, type Finding, type NamingFinding } from '../../../server/api/index.js';
 import { routingWarnings } from '../common/routing.js';
 import type { AlertEngine } from '../evaluation/engine.js';
-import { isActive, type AlertEntries } from '../state/entries.js';
+import { isActive, keys, type AlertEntries } from '../state/entries.js';
 import type { Rule } from '../state/rule.js';
 import { watchedBy } from './access.js';
 
@@ -53,8 +53,11 @@ export function alertFindings(engine: AlertEngine, entries: AlertEntries): Findi
     [...entries.alerts.values()]
       .filter((alert) => alert.trouble === trouble && isActive(alert))
       .flatMap(({ ruleId }) => entries.rules.get(ruleId) ?? []);
+  // A silenced rule needs no receiver. The demo's rule cannot know the names of those that are configured.
+  const isSilenced = ({ namespace, group, name: rule }: Rule): boolean =>
+    entries.silences.has(keys.silence({ namespace, group, rule, fingerprint: '' }));
   const misrouted = [...entries.rules.values()].filter(
-    ({ isRecording, labels }) => !isRecording && routingWarnings(labels, engine.parts.receivers).length > 0,
+    (rule) => !rule.isRecording && routingWarnings(rule.labels, engine.parts.receivers).length > 0 && !isSilenced(rule),
   );
   return [
     ...about(troubled('failing'), {
