@@ -172,9 +172,12 @@ function readTopic(field: ConfigField): string {
   return topic;
 }
 
+/** A sender's name is in quotes, with the escapes that the console reads. */
+const filterStart = /^((field\.|label\.)?[a-zA-Z_]\w*|field\."([^"\\\p{Cc}]|\\["\\bfnrt]|\\u[\da-f]{4})*")!?=/u;
+
 function readFilter(field: ConfigField): string {
   const text = field.text();
-  return /^((field\.|label\.)?[a-zA-Z_]\w*|field\."([^"\\]|\\.)*")!?=/.test(text)
+  return filterStart.test(text)
     ? text
     : field.refuseValue('is neither NAME=VALUE nor NAME!=VALUE; other conditions belong in "query"');
 }

@@ -197,3 +197,9 @@ test.each([
 ])('the topics that %s names', (query, named) => {
   expect(namedTopicsOf(query)).toMatchObject(named);
 });
+
+test('a filter with a name that the console cannot read is refused', () => {
+  const withFilter = (filter: string): SavedView => viewOf({ panels: [{ title: 'Web', where: [filter] }] });
+  expect(withFilter('field."a\\"b"!=c').panels[0]?.where).toEqual(['field."a\\"b"!=c']);
+  expect(() => withFilter('field."a\\.b"=c')).toThrow('is neither NAME=VALUE');
+});
