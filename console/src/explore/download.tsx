@@ -7,7 +7,7 @@ import { Button, Dialog } from '../ui/controls.js';
 import { ErrorNotice, Notice, Spinner } from '../ui/states.js';
 import { csvHeadOf, csvRowOf } from './csv.js';
 import { widthSampleSize } from './fields/columns.js';
-import { bytesOf, type Hit } from './hits.js';
+import { bytesOf, sampleOf, type Hit } from './hits.js';
 import { loadHitsPage, type Run } from './queries.js';
 
 /** The browser holds the file until it is whole. */
@@ -62,7 +62,7 @@ async function download(
       pageToken = page.next_page_token;
       tell({ records, bytes, share: page.searched?.share });
     } while (pageToken !== '' && bytes < fileBytesMax);
-    if (format === 'csv') parts.unshift(csvHeadOf(view.columns, sample));
+    if (format === 'csv') parts.unshift(csvHeadOf(view.columns, sampleOf(sample, widthSampleSize)));
     const end = pageToken !== '' ? 'limit' : gaps > 0 ? 'gaps' : 'all';
     save(parts, `${view.topic || 'logs'}${end === 'all' ? '' : '-incomplete'}`, format);
     tell({ records, bytes, end });

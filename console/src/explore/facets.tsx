@@ -11,7 +11,16 @@ import { Text, visible } from '../ui/text.js';
 import { rankedValues, valueCountsOf, type ValueCount } from './counts/series.js';
 import { useFacetCounts, type Counts } from './counts/use-counts.js';
 import { FieldTools } from './fields/field-tools.js';
-import { levelField, logqlName, sampled, shownFieldsOf, shownLabelsOf, titleOf, type Sampled } from './hits.js';
+import {
+  levelField,
+  logqlName,
+  sampled,
+  sampleOf,
+  shownFieldsOf,
+  shownLabelsOf,
+  titleOf,
+  type Sampled,
+} from './hits.js';
 import { isArrayName, type Field } from './logql.js';
 import { loadLabelNames } from './queries.js';
 import { toggleFilter } from './view.js';
@@ -35,7 +44,7 @@ export function Facets({ counts }: FacetsProps): JSX.Element {
   const { hits, hasFirstHits } = results;
   // Not for every event of a live tail: the names would jump.
   const sample = useMemo(
-    () => hits.slice(0, sampleMax),
+    () => sampleOf(hits, sampleMax),
     [hasFirstHits, Math.ceil(Math.log2(Math.min(hits.length, sampleMax) + 1))],
   );
   // The errors of stages cannot be counted.

@@ -83,7 +83,7 @@ function pairsInLine(hit: Hit): { plain: Pairs; arrays: Pairs } {
     if (hasNoValue || key.length > nameLengthMax) continue;
     (isJson && written.startsWith('[') ? arrays : plain).push([key, unquoted(written)]);
   }
-  return { plain, arrays };
+  return { plain: plain.slice(0, fieldsMax), arrays: arrays.slice(0, fieldsMax) };
 }
 
 const inLogql = (values: Values = {}): [string, string][] =>
@@ -140,7 +140,7 @@ export function shownFieldsOf(hit: Hit): FieldValue[] {
   const given = [...underSentNames(hit.attributes), ...underSentNames(hit.parsed)];
   const shown = new Set(given.map(({ name }) => name));
   const { plain, arrays } = pairsInLine(hit);
-  const pairs = new Map(plain.slice(0, fieldsMax).toReversed());
+  const pairs = new Map(plain.toReversed());
   const keys = [...pairs.keys()].toReversed();
   const names = keys.map(logqlName);
   const ofLine = keys.flatMap((key, at) => {
@@ -150,13 +150,20 @@ export function shownFieldsOf(hit: Hit): FieldValue[] {
     const name = isLogqlName(key) ? `${key}#2` : key;
     return isOdd && !shown.has(name) ? [{ name, value: pairs.get(key) as string, isInLine: true }] : [];
   });
-  const fields = withoutAliases([...fieldsWith(hit, plain), ...given, ...ofLine]).map((field) => {
+  // A pipeline may have stored the fields of the line as attributes too.
+  const isStored = (key: string, value: string): boolean => hit.attributes?.[logqlName(key)] === value;
+  const distinct = fieldsWith(hit, plain).filter(
+    ({ name, value }) => !name.endsWith('_extracted') || !isStored(name.replace(/_extracted$/, ''), value),
+  );
+  const fields = withoutAliases([...distinct, ...given, ...ofLine]).map((field) => {
     const { name, value } = field;
     const isStoredArray = hit.attributes?.[name] === value && !/_extracted$|#\d+$/.test(name) && isArray(value);
     return isStoredArray ? { ...field, name: arrayName(name) } : field;
   });
-  const ofArrays = arrays.slice(0, fieldsMax).map(([key, value]) => ({ name: arrayName(key), value, isInLine: true }));
-  return [...withKeys(fields, plain), ...ofArrays];
+  const ofArrays = arrays.flatMap(([key, value]) =>
+    isStored(key, value) ? [] : [{ name: arrayName(key), value, isInLine: true }],
+  );
+  return [...withKeys(fields, [...plain, ...arrays]), ...ofArrays];
 }
 
 /** Says why a line without a match was found: `{user=Müller} `. It leaves out what the row has a column for. */
@@ -176,6 +183,15 @@ export interface Sampled extends Field {
   readonly key?: string | undefined;
   readonly counts: Map<string, number>;
   hits: number;
+}
+
+/** The page stands still while it reads the fields of a sample. */
+const sampleLengthMax = 2_000_000;
+
+/** Answers the first hits, but fewer of them if their lines are long. */
+export function sampleOf(hits: readonly Hit[], countMax: number): Hit[] {
+  let length = 0;
+  return hits.slice(0, countMax).filter((hit) => (length += lineOf(hit, parsedLengthMax).length) <= sampleLengthMax);
 }
 
 /** The most frequent first. */

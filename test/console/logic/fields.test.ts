@@ -3,6 +3,7 @@ import { rankedValues } from '../../../console/src/explore/counts/series.js';
 import { csvHeadOf, csvRowOf } from '../../../console/src/explore/csv.js';
 import {
   fieldsOf,
+  sampleOf,
   shownFieldsOf,
   shownLabelsOf,
   valueOf,
@@ -91,6 +92,23 @@ test("a field has its sender's name, wherever it is stored", () => {
     ['http_method', 'http.method'],
     ['host_extracted', 'host'],
   ]);
+});
+
+test('a field that is an attribute too is shown once, unless the two differ', () => {
+  const hit = hitOf('{"http.method":"GET","user.roles":["a"],"status":502}', {
+    attributes: { http_method: 'GET', user_roles: '["a"]', status: 'open' },
+  });
+  expect(shownFieldsOf(hit).map(({ name, key, value }) => `${key ?? name}=${value}`)).toEqual([
+    'http.method=GET',
+    'user.roles=["a"]',
+    'status=open',
+    'status=502',
+  ]);
+});
+
+test('a sample has fewer hits if their lines are long', () => {
+  const sizeFor = (length: number): number => sampleOf(Array(600).fill(hitOf('x'.repeat(length))), 500).length;
+  expect([4000, 50_000, 5_000_000].map(sizeFor)).toEqual([500, 40, 30]);
 });
 
 test('the node finds an array by each of its items and by its text', () => {

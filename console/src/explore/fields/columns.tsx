@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { Button } from '../../ui/controls.js';
 import { Text, visible } from '../../ui/text.js';
-import { columnTitlesOf, valueOf, type Hit } from '../hits.js';
+import { columnTitlesOf, sampleOf, valueOf, type Hit } from '../hits.js';
 
 export interface FieldColumn {
   readonly name: string;
@@ -15,7 +15,7 @@ const charactersMax = 32;
 
 /** Each is as wide as its values in the first hits, or as its name with the button beside it. */
 export function columnsOf(names: readonly string[], hits: readonly Hit[]): FieldColumn[] {
-  const sample = hits.slice(0, widthSampleSize);
+  const sample = sampleOf(hits, widthSampleSize);
   const titles = columnTitlesOf(names, sample);
   return names.map((name, at) => {
     const title = titles[at] as string;

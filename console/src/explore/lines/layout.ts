@@ -21,14 +21,19 @@ export interface Summary {
 /** A word needs no quotes, unless it could then be taken for a number or a constant of JSON. */
 const plainWord = /^"(?!(?:-?[\d.]+|true|false|null)")[^\s"\\=]+"$/;
 
+/** The further keys are those of Rust's tracing, GELF and Serilog. */
+const leadingKeys = [...messageKeys, 'fields.message', 'short_message', '@m', '@mt'];
+
+const hasKey = ({ key }: Pair, name: string): boolean => [name, `@${name}`].includes(key.toLowerCase());
+
 /** Answers undefined for a line that is best shown as it is: it has no message, or the summary would hide a match. */
 export function summaryOf(line: string, mark?: RegExp): Summary | undefined {
   const ofJson = jsonPairsOf(line);
   const pairs = ofJson ?? (isLogfmt(line) ? logfmtPairsOf(line) : []);
   const isText = ({ written }: Pair): boolean => ofJson === undefined || written.startsWith('"');
   const textOf = ({ written }: Pair): string => withoutColorCodes(unquoted(written)).trimEnd();
-  const [chosen] = messageKeys.flatMap((name) =>
-    pairs.filter((pair) => pair.key.toLowerCase().replace(/^@/, '') === name && isText(pair) && textOf(pair) !== ''),
+  const [chosen] = leadingKeys.flatMap((name) =>
+    pairs.filter((pair) => hasKey(pair, name) && isText(pair) && textOf(pair) !== ''),
   );
   if (chosen === undefined) return undefined;
   const message = textOf(chosen);

@@ -19,8 +19,9 @@ interface LineProps {
   readonly mark: RegExp | undefined;
 }
 
-/** The part that may be parsed, without what a file from Windows adds. The raw line has every byte. */
-const trimmedLineOf = (hit: Hit): string => shownLineOf(hit, 2 * parsedLengthMax).replace(/^\ufeff|\r?\n?$/g, '');
+/** Leaves out what a file from Windows adds. The raw line has every byte. */
+const trimmedLineOf = (hit: Hit, lengthMax?: number): string =>
+  shownLineOf(hit, lengthMax).replace(/^\ufeff|\r?\n?$/g, '');
 
 interface RowLineProps extends LineProps {
   readonly wraps: boolean;
@@ -29,7 +30,7 @@ interface RowLineProps extends LineProps {
 
 export function RowLine({ hit, mark, wraps, prefix = '' }: RowLineProps): JSX.Element {
   const { message, rest } = useMemo(() => {
-    const line = trimmedLineOf(hit);
+    const line = trimmedLineOf(hit, 2 * parsedLengthMax);
     return summaryOf(line, mark) ?? { message: line, rest: '' };
   }, [hit, mark]);
   const max = wraps ? wrappedLengthMax : rowLengthMax;
