@@ -88,6 +88,20 @@ describe('requests', () => {
     expect(cluster.counts('GetStream')).toEqual([1, 0, 0]);
   });
 
+  test('fail with the error of the node that was asked first when no node has a majority', async () => {
+    for (const [index, node] of cluster.nodes.entries()) {
+      const hint = { partition: '1', leader_address: cluster.nodes[(index + 1) % 3]!.address };
+      node.cluster = () => ({});
+      node.before = (method) => {
+        if (method === 'GetStream')
+          throw new Refusal('NOT_LEADER', { ...hint, no_majority: 'all', node: String(index) });
+      };
+    }
+    connect({ addresses: cluster.addresses(), retry: { ...retry, attemptsMax: 2 } });
+    await expect(client.streams.get('s')).rejects.toMatchObject({ facts: { node: '0' } });
+    expect(cluster.counts('GetStream')).toEqual([1, 1, 0]);
+  });
+
   test('follow the hint of a node that refuses, and remember it', async () => {
     cluster.told = () => undefined;
     cluster.leader = 1;
