@@ -105,6 +105,15 @@ test('a value with colour codes is suggested as text', async () => {
   expect(await served.client.search.whyEmpty('col:greenish')).toMatchObject({ suggestion: '"greenish"' });
 });
 
+test('a network in quotes, a wrong one, and a number within Chinese prose are explained', async () => {
+  const { search } = served.client;
+  await served.client.topics.create('net');
+  await served.client.append('net', ['src=10.1.2.3', '失败，order=4711，请重试']);
+  expect(await search.whyEmpty('src:"10.0.0.0/8"')).toMatchObject({ suggestion: 'src=10.0.0.0/8' });
+  expect((await search.whyEmpty('src:10.0.0.0/33')).message).toContain('10.0.0.0/33 is no valid network');
+  expect(await search.whyEmpty('order:4711')).toMatchObject({ suggestion: 'order=4711' });
+});
+
 test('other causes', async () => {
   await served.client.topics.create('empty');
   expect(await get('why-empty', { search: 'a', topic: 'empty' })).toMatchObject({ cause: 'no_records' });

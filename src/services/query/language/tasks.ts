@@ -150,6 +150,9 @@ function adviceOnField(
   const keys = isBeyondAscii(name) ? [name] : labelNamesOf(field);
   const values = [...new Set(fields.filter(({ key }) => keys.includes(key)).map((each) => each.value))];
   const asText = quoted(written);
+  // `order=4711` is found within prose too, and a range needs to be without quotes.
+  const isRespelled = /^[:=]+$/.test(operator) && (isAddressRange(value) || /^\w+$/.test(value));
+  const respelled = isRespelled ? [`${name}=${value}`] : [];
   if (values.length === 0) {
     const jsonKey = `"${name.slice(name.lastIndexOf('.') + 1)}":`;
     if (hits.some(({ line }) => line.includes(`${jsonKey}[`) || line.includes(`${jsonKey} [`))) {
@@ -161,24 +164,26 @@ function adviceOnField(
     const names = [...new Set(fields.map(({ key }) => key))].filter((key) => key.length <= 100);
     const near = names.find((key) => key.startsWith(`${wanted}_`)) ?? nearestName(name, names);
     const renamed = near === undefined ? [] : [near + written.slice(name.length)];
-    return { remark: `None has a field ${name}.`, terms: [asText, ...renamed] };
+    return { remark: `None has a field ${name}.`, terms: [asText, ...renamed, ...respelled] };
   }
   if (/^[:=]+$/.test(operator) && values.some((each) => each !== value && withoutColorCodes(each) === value))
     return {
       remark: `That value of ${name} has colour codes, and only a text is found across them.`,
       terms: [quoted(value)],
     };
+  if (/^(?:(?:\d+\.){3}\d+|[\da-f]*:[\da-f:.]*:[\da-f]*)\/\d+$/i.test(value) && !isAddressRange(value))
+    return { remark: `${value} is no valid network, so it is compared as text.`, terms: [asText] };
   const short = values.filter(({ length }) => length <= 80);
   const shown = short.slice(0, valuesShownMax).map(valueText).join(', ');
   const remark = shown === '' ? '' : `Recent values of ${name} include ${shown}.`;
   // A number that is one digit away is another number, and no typing mistake.
-  if (!/^[:=]+$/.test(operator) || !/\p{L}/u.test(value)) return { remark, terms: [asText] };
+  if (!/^[:=]+$/.test(operator) || !/\p{L}/u.test(value)) return { remark, terms: [...respelled, asText] };
   const near = nearestName(
     value,
     short.filter(({ length }) => length <= value.length + 2),
   );
   const others = [...(near === undefined ? [] : [valueText(near)]), `*${value.replaceAll(/\s+/g, '*')}*`];
-  return { remark, terms: [...others.map((other) => name + operator + other), asText] };
+  return { remark, terms: [...others.map((other) => name + operator + other), ...respelled, asText] };
 }
 
 export const namedTopicsTask: Task<readonly string[], NamedTopics[]> = {
