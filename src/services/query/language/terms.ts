@@ -19,8 +19,11 @@ export type FieldTest = { readonly type: 'field'; readonly name: string; readonl
 export type SearchTree =
   /** With `hasWildcards`, each `*` stands for any characters but white space. */
   | { readonly type: 'text'; readonly value: string; readonly hasWildcards?: true }
-  /** A text such as `user=ann`, in this case and not as a part of a longer name or value. */
-  | { readonly type: 'pair'; readonly value: string; readonly isOnlyInLine?: true }
+  /**
+   * A text such as `user=ann`, in this case and not as a part of a longer name or value. The text `inProse` counts too, but only
+   * before punctuation beyond ASCII.
+   */
+  | { readonly type: 'pair'; readonly value: string; readonly isOnlyInLine?: true; readonly inProse?: string }
   | FieldTest
   | { readonly type: 'not'; readonly parts: readonly [SearchTree] }
   | { readonly type: 'and' | 'or'; readonly parts: readonly SearchTree[] };
@@ -100,7 +103,7 @@ export function fieldTreeOf(field: WrittenField, nodeLevel: number): SearchTree 
   if (operator.endsWith('~')) return signed(matching(isLevel ? detectedLevelLabel : name, value));
   if (hasNewTests(name, nodeLevel)) {
     // `user=""` and `user!=""` keep the meaning that they have in LogQL.
-    if (operator === ':' && value === '') return testOf(name, 'empty', '');
+    if ((operator === ':' || operator === '==') && value === '') return testOf(name, 'empty', '');
     if (/^(?::|!?=)$/.test(operator) && !field.isQuoted && isAddressRange(value))
       return signed(testOf(name, 'ip', value));
   }
@@ -149,12 +152,20 @@ export function orAsPair(tree: SearchTree, field: WrittenField, written: string)
   if (operator === '!=') return not(orAsPair(not(tree), { ...field, operator: ':' }, written.replace(/ *!= */, '=')));
   if (!/^[:=]$/.test(operator) || (!isQuoted && value.includes('*')) || isLevelName(name) || name === existsName)
     return tree;
-  const inLine: SearchTree = { type: 'pair', value: written, isOnlyInLine: true };
+  const inLine = { type: 'pair', value: written, isOnlyInLine: true } as const;
   const ifMissing = (pair: SearchTree): SearchTree[] =>
     name === topicLabel ? [] : [joined('and', [equal(name, ''), pair])];
-  if (operator !== '=' || isQuoted) return joined('or', [tree, ...ifMissing(inLine)]);
-  return joined('or', [tree, inLine, ...ifMissing({ type: 'pair', value: written })]);
+  if (operator === '=' && !isQuoted)
+    return joined('or', [tree, inLine, ...ifMissing({ type: 'pair', value: written })]);
+  if (!isSoughtInProse(field)) return joined('or', [tree, ...ifMissing(inLine)]);
+  // The parser and the stored indexes end a value only at ASCII, so `user=ann，请重试` has a longer value or none.
+  const isMissingOrLonger = matching(name, String.raw`|${literalPattern(value)}[^\x00-\x7f].*`);
+  return joined('or', [tree, joined('and', [isMissingOrLonger, { ...inLine, inProse: `${name}=${value}` }])]);
 }
+
+/** The index skips few blocks for a short text with digits, so looking for `order=4711` would make `order:4711` as slow. */
+const isSoughtInProse = ({ name, value }: WrittenField): boolean =>
+  name !== topicLabel && /^\S{1,100}$/.test(value) && (!/\d/.test(value) || `${name}=${value}`.length >= 16);
 
 /** A value that is no level, such as `audit` or `30`, is compared with the record's own field. */
 function levelEquality(field: WrittenField): SearchTree {

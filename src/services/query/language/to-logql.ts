@@ -173,13 +173,17 @@ function operandOf(tests: readonly TextTest[], hasOlderNodes: boolean): string {
 const partsOf = (test: TextTest): string[] =>
   'hasWildcards' in test ? test.value.split('*').filter(Boolean) : [test.value];
 
-/** A value ends at these characters. Beyond ASCII, they are all punctuation and spaces. */
-const valueEnd = String.raw`[\s,;&|"')\]}<>]|[^\P{P}\x00-\x7f]|[\xa0\x{2000}-\x{200a}\x{202f}\x{3000}｜＜＞]`;
+/** Beyond ASCII, a value ends at all punctuation and spaces. */
+const endBeyondAscii = String.raw`[^\P{P}\x00-\x7f]|[\xa0\x{2000}-\x{200a}\x{202f}\x{3000}｜＜＞]`;
+const valueEnd = String.raw`[.:!?]*($|[\s,;&|"')\]}<>]|${endBeyondAscii})`;
+const nameStart = String.raw`(^|[^\w.-])-*`;
 
 /** The pair `id=5` is in `(id=5)`, `--id=5`, `id=5.` and `id=5。`, but not in `user-id=5`, `id=50` or `id=5.1`. */
 function patternOf(test: TextTest): string {
   const text = partsOf(test)
     .map(literalPattern)
     .join(String.raw`\S*`);
-  return test.type === 'text' ? `(?i)${text}` : String.raw`(^|[^\w.-])-*${text}[.:!?]*($|${valueEnd})`;
+  if (test.type === 'text') return `(?i)${text}`;
+  const inProse = test.inProse === undefined ? '' : `|${nameStart}${literalPattern(test.inProse)}(${endBeyondAscii})`;
+  return nameStart + text + valueEnd + inProse;
 }

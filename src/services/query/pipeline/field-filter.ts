@@ -30,8 +30,11 @@ export function compileValueTest(
   }
   const orderOf = compileOrder(test);
   const compare = comparisons[test.operator];
-  return (value) => compare(orderOf(value) ?? orderOf(withoutEndPunctuation(value)) ?? NaN, 0);
+  return (value) => compare(orderOf(value) ?? orderOf(withoutEndPunctuation(withoutProse(value))) ?? NaN, 0);
 }
+
+/** Chinese has no space after `status=502，`, so the parser takes the rest of the sentence for the value. */
+const withoutProse = (value: string): string => value.slice(0, /(?!\p{ASCII})[\p{P}\p{Z}](?!\d)/u.exec(value)?.index);
 
 /** No value is empty, so only a record without the field passes such a test. */
 export const asksForAbsence = ({ test }: FieldCondition): boolean =>

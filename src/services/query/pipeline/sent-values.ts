@@ -52,8 +52,18 @@ export class SentValues {
       return false;
     };
     const stored = [...sentFieldsOf(record.labels), ...attributesOf(record, field)];
-    if (stored.some(({ key, value }) => value === '' && isOwn(key))) return true;
+    const hasEmptyItem = (key: string, textOf: () => string): boolean => {
+      const items: string[] = [];
+      addArray(items, key, textOf, field, key === field.key || !isOwn(key));
+      return items.includes('');
+    };
+    if (
+      stored.some(({ key, value }) => (mayBeArray(value) ? hasEmptyItem(key, () => value) : value === '' && isOwn(key)))
+    )
+      return true;
     const json = this.#jsonOf(record);
+    for (let index = 0; index < json.count(); index += 1)
+      if (json.isArray(index) && hasEmptyItem(json.key(index), () => json.array(index))) return true;
     if (json.count() > 0) return isIn(json, (index) => json.isEmptyString(index));
     const logfmt = (this.#logfmtWithEmpty ??= logfmtPairsParser(false, true));
     logfmt.read(record);
@@ -117,9 +127,9 @@ export function valuesAmong(fields: readonly SentField[], field: FieldName): str
     const values: string[] = [];
     for (const { key, value } of fields) {
       if (mayBeArray(value)) addArray(values, key, () => value, field, isExact);
-      else if (value !== '' && isKey(key, field, isExact)) values.push(value);
+      else if (isKey(key, field, isExact)) values.push(value);
     }
-    return values;
+    return values.filter(Boolean);
   });
 }
 
@@ -141,10 +151,10 @@ function valuesInJson(parser: JsonParser, field: FieldName, isExact: boolean): s
   const values = parsedValues(parser, field, isExact);
   for (let index = 0, count = parser.count(); index < count; index += 1)
     if (parser.isArray(index)) addArray(values, parser.key(index), () => parser.array(index), field, isExact);
-  return values;
+  return values.includes('') ? values.filter(Boolean) : values;
 }
 
-/** Adds what an array under this key gives the field. An empty array is no value. */
+/** Adds what an array under this key gives the field, with its empty strings. An empty array is no value. */
 function addArray(values: string[], key: string, textOf: () => string, field: FieldName, isExact: boolean): void {
   const isOwn = isKey(key, field, isExact);
   const path = isOwn || !isExact ? undefined : pathBelow(key, field.key);
@@ -183,7 +193,6 @@ function addItems(values: string[], path: string | undefined): void {
     }
   } else {
     scanner.readValue();
-    const text = path !== undefined || kind === 'object' || kind === 'null' ? '' : scanner.text();
-    if (text !== '') values.push(text);
+    if (path === undefined && kind !== 'object' && kind !== 'null') values.push(scanner.text());
   }
 }

@@ -164,6 +164,9 @@ test.each([
     ['user=ann', 'user', 'a=b', '{"user":null}', '{"user":[]}', '{"user":{}}', '{"a":{"user":""}}', '{"a":" user= "}'],
   ],
   ['user.name:""', ['{"user":{"name":""}}', 'user_name='], ['{"user":{"name":"a"}}', '{"user":""}']],
+  ['user==""', ['user=', '{"user":["a",""]}'], ['user=ann', 'a=b', '{"user":["a",null,{},[]]}']],
+  ['to.name:""', ['{"to":[{"name":"a"},{"name":""}]}'], ['{"to":[{"name":"a","id":""},""]}']],
+  ['to.name:*', ['{"to":[{"name":""},{"name":"a"}]}'], ['{"to":[{"name":""}]}']],
   ['user:("" OR ann)', ['user=', 'user=ann'], ['user=bob', 'a=b']],
   ['user=""', ['user=', 'a=b'], ['user=ann']],
   ['user!=""', ['user=ann'], ['user=', 'a=b']],
@@ -174,6 +177,9 @@ test.each([
   ]),
   ['src!=10.0.0.0/8', ['src=11.0.0.0', 'dst=10.1.2.3'], ['src=10.1.2.3']],
   ['src:fd00::/8', ['src=FD12::1', 'src=[fd00::1]:443', 'src=fd00::/8'], ['src=fe80::1', 'src=10.1.2.3']],
+  ['src:0.0.0.0/0', ['src=0.0.0.0', 'src=255.255.255.255', 'src=::ffff:10.1.2.3'], ['src=::1', 'src=1.2.3.256', 'a=b']],
+  ['src:fe80::/10', ['src=fe80::1%eth0', 'src=[febf::1%25en0]:80'], ['src=fec0::1%eth0']],
+  ['src:10.0.0.0/33', ['src=10.0.0.0/33'], ['src=10.0.0.0']],
   ['src:::/0', ['src=::1', 'src=::/0'], ['src=10.1.2.3', 'src=12:30:00']],
   ['a.ip:(10.0.0.0/8 OR ::1/128)', ['{"a":{"ip":"10.0.0.1"}}', 'a.ip=::1'], ['a.ip=::2', 'ip=::1']],
   ['src:"10.0.0.0/8"', ['src=10.0.0.0/8'], ['src=10.1.2.3']],
@@ -190,6 +196,30 @@ test.each([
       'user=ann।',
     ],
     ['用户，user=anna，', 'user=ann李', '(user=ann_lee)', '(user=ann/lee)'],
+  ],
+  ...['user:ann', 'user:"ann"', 'user="ann"'].map((search): [string, string[], string[]] => [
+    search,
+    [
+      'for user=ann, retry',
+      'for user=ann。',
+      'for user=ann，请重试',
+      '登录失败，user=ann，请重试',
+      '已锁定（user=ann）。',
+    ],
+    [
+      'user=anna，',
+      'user=ann李',
+      'user="ann，bob"',
+      '{"user":"ann，bob"}',
+      '{"user":"bob","a":"user=ann。"}',
+      '/?user=ann',
+    ],
+  ]),
+  ['user!=ann', ['user=anna，', 'user="ann，bob"'], ['for user=ann，请重试', '失败，user=ann。']],
+  [
+    'status>=500',
+    ['a status=502，请重试', 'a status=502。'],
+    ['a status=200，502', 'a status=502，000', 'a status=502号'],
   ],
   ['user=ann，', ['登录失败，user=ann，请重试'], ['user=anna，']],
   ...['service:pay', 'service=pay', 'service:p*', 'service=~"pay|"'].map((search): [string, string[], string[]] => [
@@ -239,6 +269,14 @@ test('name:value reads no text, though some records lack the field and have its 
   const { segment } = writeLines(await temporaryDirectory(), lines, { blockBytes: 1024 });
   const { found, work } = await inSegment(segment, 'status:502');
   expect([found.length, work.blocksScanned]).toEqual([1, 0]);
+});
+
+test('the index skips the blocks that lack a short number in its field', async () => {
+  const lines = Array.from({ length: 400 }, (_, n) => ({ value: `é order=${4400 + n}`, timeNanos: 1n }));
+  const { segment } = writeLines(await temporaryDirectory(), lines, { blockBytes: 256 });
+  const [byField, byText] = [await inSegment(segment, 'order:4711'), await inSegment(segment, 'order=4711')];
+  expect(byField.found).toHaveLength(1);
+  expect(byField.work.blocksSkipped).toBeGreaterThan(byText.work.blocksSkipped);
 });
 
 test('the index skips coloured blocks that lack a phrase', async () => {

@@ -23,7 +23,7 @@ function parsed(search: string): SearchTree {
 /** `name:value` is also text where the field is missing. That part is shown as a `+` after the field's test. */
 const meaningOf = (search: string): string =>
   shown(parsed(search)).replaceAll(
-    /(or\()?([\w.]+) = ([^,]*), and\(\2 = , ‹[^›]+›\)(\))?/g,
+    /(or\()?([\w.]+) = ([^,]*), and\(\2 (?:= |=~ \|[^‹]+), ‹[^›]+›\)(\))?/g,
     (_, open = '', name, value, close = '') =>
       open && close ? `${name} = ${value}+` : `${open}${name} = ${value}+${close}`,
   );
