@@ -55,6 +55,12 @@ test.each([
   expect(why).toMatchObject({ cause: 'term', term, suggestion, termStart: search.indexOf(term) });
 });
 
+test('the field that _exists_ does not find is named, with the nearest name', async () => {
+  const { message, suggestion } = await served.client.search.whyEmpty('topic:demo_web _exists_:statu');
+  expect(message).toContain('None has a field statu.');
+  expect(suggestion).toBe('topic:demo_web _exists_:status');
+});
+
 test('a pipe as in other search languages is answered with the ways to count', async () => {
   const { errors } = await run(['query', 'level:error | stats count() by (service)']);
   expect(errors).toContain('A search has no pipes: to count or group, use LogQL or SQL.');

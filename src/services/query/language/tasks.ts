@@ -14,7 +14,7 @@ import { isLineName } from './line-names.js';
 import { namedTopicsOf, type NamedTopics } from './named-topics.js';
 import { parseSearch, type Term } from './parse.js';
 import { phraseOf } from './quotes.js';
-import { isLevelName, namesFor, type WrittenField } from './terms.js';
+import { isExistsTest, isLevelName, namesFor, type WrittenField } from './terms.js';
 import { parserStages, toLogql } from './to-logql.js';
 import type { Span } from './tokens.js';
 
@@ -162,6 +162,10 @@ function adviceOnField(
     if (isLineName(name) && /^[:=]+$/.test(operator))
       return { remark: `Without a field of that name, ${name} is the whole line.`, terms: [quoted(value), asText] };
     const names = [...new Set(fields.map(({ key }) => key))].filter((key) => key.length <= 100);
+    if (isExistsTest(field)) {
+      const meant = nearestName(value, names);
+      return { remark: `None has a field ${value}.`, terms: meant === undefined ? [] : [`${name}:${meant}`] };
+    }
     const near = names.find((key) => key.startsWith(`${wanted}_`)) ?? nearestName(name, names);
     const renamed = near === undefined ? [] : [near + written.slice(name.length)];
     return { remark: `None has a field ${name}.`, terms: [asText, ...renamed, ...respelled] };

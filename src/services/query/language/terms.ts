@@ -85,6 +85,8 @@ export const namesFor = (name: string): string[] => [name, ...(otherNames.get(na
 /** As in Lucene, `_exists_:user` finds the field with any value. Unlike `user:*`, that includes an empty one. */
 const existsName = '_exists_';
 
+export const isExistsTest = ({ name, operator }: WrittenField): boolean => name === existsName && operator === ':';
+
 const quantities: readonly (readonly [Unit, RegExp])[] = [
   ['number', /^-?(?:\d{1,40}(?:\.\d{1,40})?|\.\d{1,40})(?:e[-+]?\d\d?)?$/],
   ['duration', /^(?:\d{1,12}(?:\.\d{1,9})?(?:[nuµm]?s|[mhd])){1,6}$/],
@@ -94,7 +96,7 @@ const quantities: readonly (readonly [Unit, RegExp])[] = [
 /** Returns undefined if the operator orders, and the value has no order. */
 export function fieldTreeOf(field: WrittenField, nodeLevel: number): SearchTree | undefined {
   const { name, operator, value } = field;
-  if (name === existsName && operator === ':') {
+  if (isExistsTest(field)) {
     const hasValue = fieldTreeOf({ name: value, operator, value: '*', isQuoted: false }, nodeLevel) as SearchTree;
     return hasNewTests(value, nodeLevel) ? joined('or', [hasValue, testOf(value, 'empty', '')]) : hasValue;
   }
