@@ -50,8 +50,10 @@ test('context takes -C, which -A and -B override', async () => {
   expect((await run(['context', 'near', '4', '-A', '0', '-C', '1', '-o', 'raw'])).text).toBe('line 3\nline 4\n');
 });
 
-test('read tells a person that records state other times', async () => {
+test('read shows the time that a record states, and says that its bounds go by another', async () => {
   await run(['append', 'old', '--time', 'auto'], { stdin: '2005-12-04T04:47:44Z error\n' });
-  expect((await run(['read', 'old'], { terminal: true })).errors).toContain('These records state another time');
-  expect((await run(['read', 'old'])).errors).not.toContain('another time');
+  const whole = await run(['read', 'old']);
+  expect(whole.text).toBe('0 2005-12-04T04:47:44.000Z 2005-12-04T04:47:44Z error\n');
+  expect(whole.errors).not.toContain('the time of the append');
+  expect((await run(['read', 'old', '--since', '2006-01-01'])).errors).toContain('go by the time of the append');
 });

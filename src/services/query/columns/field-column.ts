@@ -5,10 +5,9 @@
 import { endPunctuation, valuesOfPair } from '../../../lib/parsers/common/logfmt.js';
 import { extractedSuffix, isBeyondAscii } from '../common/records.js';
 import type { FieldName } from '../common/syntax.js';
-import { isReservedName } from '../pipeline/field-filter.js';
 import type { LineBytes } from '../pipeline/needle.js';
 import { mayBeArray, namesOnPath, valuesAmong } from '../pipeline/sent-values.js';
-import { errorLabel } from '../pipeline/stage.js';
+import { errorLabel, isReservedName } from '../pipeline/stage.js';
 import { firstCode, noCode, unknownCode, type Column, type ColumnValues } from '../segment/values.js';
 import { computed, perBlock, unknownColumn, type ColumnOf } from './derived.js';
 import { eitherOf, firstOf } from './names.js';

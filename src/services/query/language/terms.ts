@@ -3,8 +3,8 @@ import { sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import { spellings } from '../../../lib/parsers/level.js';
 import { detectedLevelLabel, topicLabel } from '../common/records.js';
 import type { QuantityFilter } from '../common/syntax.js';
-import { isReservedName } from '../pipeline/field-filter.js';
 import { isAddressRange } from '../pipeline/ip.js';
+import { isReservedName } from '../pipeline/stage.js';
 
 export type Unit = QuantityFilter['type'];
 export type Ordering = '>' | '>=' | '<' | '<=';

@@ -1,7 +1,6 @@
 /** Implements `field("name") = "value"`, which reads the stored record, whatever the stages before it have done. */
 import { withoutEndPunctuation } from '../../../lib/parsers/common/logfmt.js';
 import { isErasureMode } from '../common/modes.js';
-import { detectedLevelLabel, topicLabel } from '../common/records.js';
 import { textOfField } from '../common/searched-text.js';
 import type { FieldCondition } from '../common/syntax.js';
 import { namesOnPath, storedValues, type SentValues } from './sent-values.js';
@@ -9,11 +8,7 @@ import { compileIp } from './ip.js';
 import { comparisons } from './label-filter.js';
 import { compileMatcher } from './matcher.js';
 import { compileOrder } from './quantity-order.js';
-import { extractedSuffix, isErrorLabel, type CompiledStage, type StagePosition, type View } from './stage.js';
-
-/** Logboom gives records values of its own under these names, so their columns are not the sender's fields. */
-export const isReservedName = (name: string): boolean =>
-  name === topicLabel || name === detectedLevelLabel || isErrorLabel(name) || name.endsWith(extractedSuffix);
+import { type CompiledStage, type StagePosition, type View } from './stage.js';
 
 /** Returns the test of one value, which is '' for a record without any. A value that cannot be converted fails. */
 export function compileValueTest(

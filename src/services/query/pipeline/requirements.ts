@@ -14,11 +14,10 @@ import { parseRegexp } from '../../../lib/parsers/regexp-tree.js';
 import { invalidQuery } from '../common/errors.js';
 import { namesOnPath } from './sent-values.js';
 import { effectsOf } from './effects.js';
-import { isReservedName } from './field-filter.js';
 import { literalOf } from './needle.js';
 import { Origins, type LabelOrigin, type LineOrigin } from './origins.js';
 import { literalsOfRegexp, textsOfRegexp } from './regexp/literals.js';
-import { errorLabel, type Compilation } from './stage.js';
+import { errorLabel, isReservedName, type Compilation } from './stage.js';
 
 /** Tracing a label takes a step for each stage before it, so later stages require nothing. */
 const stagesMax = 64;

@@ -5,6 +5,7 @@
  * only when that is read. So `| json` costs nothing where only stream labels are used, and makes one string for `|
  * status = 500`.
  */
+import { detectedLevelLabel, extractedSuffix, topicLabel } from '../common/records.js';
 import type { EntryFields, FieldOrigin, Labels, Literal, OddField, RecordView } from '../common/records.js';
 import type { LineBytes } from './needle.js';
 import type { Budget } from './templates/values.js';
@@ -17,6 +18,10 @@ export { extractedSuffix } from '../common/records.js';
 export function isErrorLabel(name: string): boolean {
   return name === errorLabel || name === errorDetailsLabel;
 }
+
+/** Logboom gives records values of its own under these names, so their columns are not the sender's fields. */
+export const isReservedName = (name: string): boolean =>
+  name === topicLabel || name === detectedLevelLabel || isErrorLabel(name) || name.endsWith(extractedSuffix);
 
 /** The values of `__error__` and `__error_details__`. */
 export interface StageFailure {
