@@ -143,6 +143,16 @@ describe('with records', () => {
     await expect.poll(() => linesOf(page)).toEqual(['plain']);
   });
 
+  test('an empty field is listed, and its filter leaves out the records that lack it', async () => {
+    const lines = ['{"user":""}', '{"user":"ann"}', '{"id":1}'];
+    await node.call('/v1/topics/blank/records', lines.join('\n'));
+    const page = await open(explore('topic=blank&order=oldest'));
+    await rowsOf(page).first().click();
+    await button(page, 'Only this user').click();
+    await button(page, 'Remove the filter on user').waitFor();
+    await expect.poll(() => linesOf(page)).toEqual([lines[0]]);
+  });
+
   test('a link shows a record that is not loaded', async () => {
     const page = await open(explore(`${ofOrders}&record=hello%230:0`));
     expect(await page.locator('.whole-line').textContent()).toBe(String.raw`\ufeffhello from Windows\r`);
@@ -182,7 +192,7 @@ describe('with records', () => {
     const rows = String(await downloadBy(page, button(page, 'CSV'))).split('\r\n');
     expect([rows.length, rows[0], rows[2]]).toEqual([
       1202,
-      'time,level,source,status,line',
+      '\ufefftime,level,source,status,line',
       `2026-01-31T12:00:01.000000000Z,info,web-1,201,${orders[1]!.msg}`,
     ]);
   });

@@ -13,6 +13,7 @@ import { TraceLinks } from './fields/trace-links.js';
 import { traceIdOf } from './fields/values.js';
 import { HitCells, needsDate } from './hit-list.js';
 import {
+  emptyFieldsOf,
   labelsOf,
   levelOf,
   placeOf,
@@ -25,7 +26,7 @@ import {
 } from './hits.js';
 import { RowLine, WholeLine } from './lines/line.js';
 import { itemsOf } from './lines/pairs.js';
-import { isArrayName, sentName } from './logql.js';
+import { isArrayName, isEmptyName, sentName } from './logql.js';
 import { loadContext, loadStoredPairs, type Context } from './queries.js';
 import { adjust, toggleFilter, type View } from './view.js';
 
@@ -86,6 +87,7 @@ function Body({ view, hit, mark }: DetailsProps & { readonly hit: Hit }): JSX.El
   const fields = useMemo(() => shownFieldsOf(hit), [hit]);
   // If the record cannot be read, its labels and attributes keep the names of LogQL.
   const stored = useLoad((signal) => loadStoredPairs(hit, signal), [placeOf(hit)], { retries: false }).data ?? [];
+  const listed = [...withKeys(fields, stored), ...emptyFieldsOf(hit, stored)];
   const traceId = traceIdOf([...fields, ...labelsOf(hit)]);
   const level = levelOf(hit);
   const tone = ['fatal', 'critical', 'error'].includes(level) ? 'bad' : level === 'warn' ? 'warn' : 'neutral';
@@ -111,7 +113,7 @@ function Body({ view, hit, mark }: DetailsProps & { readonly hit: Hit }): JSX.El
       )}
       {traceId !== undefined && <TraceLinks view={view} id={traceId} timeMs={timeMsOf(hit)} />}
       <Values title="Labels" view={view} values={withKeys(shownLabelsOf(hit), stored)} />
-      {fields.length > 0 && <Values title="Fields" view={view} values={withKeys(fields, stored)} />}
+      {listed.length > 0 && <Values title="Fields" view={view} values={listed} />}
     </>
   );
 }
@@ -141,11 +143,9 @@ function Values({ title, view, values }: ValuesProps): JSX.Element {
             <dt>
               <Text value={name} max={100} />
             </dt>
-            <dd class="mono">
-              <Text value={field.value} />
-            </dd>
+            <dd class="mono">{field.value === '' ? <span class="faint">""</span> : <Text value={field.value} />}</dd>
             <dd class="actions">
-              <FieldTools view={view} name={field.name} title={name} values={[whole]} />
+              {!isEmptyName(field.name) && <FieldTools view={view} name={field.name} title={name} values={[whole]} />}
               {[false, true].map((isExcluded) => (
                 <Button
                   key={isExcluded}

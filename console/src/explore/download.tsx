@@ -22,8 +22,10 @@ type Format = keyof typeof formats;
 
 export function save(parts: BlobPart[], name: string, extension: string): void {
   const link = document.createElement('a');
+  // Excel reads CSV as UTF-8 only after a byte order mark.
+  const start = extension === 'csv' ? '\ufeff' : '';
   // As bytes: no browser may show it as a page of the node's origin.
-  link.href = URL.createObjectURL(new Blob(parts, { type: 'application/octet-stream' }));
+  link.href = URL.createObjectURL(new Blob([start, ...parts], { type: 'application/octet-stream' }));
   link.download = `${`${name}-${formatTime(Date.now())}`.replace(/[^\w-]+/g, '-')}.${extension}`;
   link.click();
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);

@@ -1,6 +1,6 @@
 /** A record as a search gives it, and what the console reads out of one. */
 import { isArray, jsonPairsOf, logfmtPairsOf, nameLengthMax, parsedLengthMax, unquoted } from './lines/pairs.js';
-import { arrayName, isArrayName, isLogqlName, sentName, type Field } from './logql.js';
+import { arrayName, emptyName, isArrayName, isEmptyName, isLogqlName, sentName, type Field } from './logql.js';
 
 type Values = Readonly<Record<string, string>>;
 
@@ -29,7 +29,7 @@ export const levelField = 'detected_level';
 export const levels = ['fatal', 'critical', 'error', 'warn', 'info', 'debug', 'trace', 'unknown'];
 
 export const shownName = (name: string): string =>
-  name === levelField ? 'level' : isArrayName(name) ? sentName(name) : name;
+  name === levelField ? 'level' : isArrayName(name) || isEmptyName(name) ? sentName(name) : name;
 
 /** LogQL calls `http.method` `http_method`. */
 export const logqlName = (key: string): string => key.replace(/\W/gu, '_').replace(/^(?=\d|$)/, '_');
@@ -72,18 +72,20 @@ const fieldsMax = 300;
 
 type Pairs = (readonly [key: string, value: string])[];
 
-/** The arrays are apart, because LogQL's parsers skip them. */
-function pairsInLine(hit: Hit): { plain: Pairs; arrays: Pairs } {
+/** The arrays and the empty strings are apart, because LogQL's parsers skip them. */
+function pairsInLine(hit: Hit): { plain: Pairs; arrays: Pairs; empty: Pairs } {
   const line = lineOf(hit, parsedLengthMax).replace(/^\ufeff/, '');
-  const [plain, arrays]: [Pairs, Pairs] = [[], []];
+  const [plain, arrays, empty]: [Pairs, Pairs, Pairs] = [[], [], []];
   const isJson = /^\s*\{/.test(line);
   const pairs = line.length > parsedLengthMax ? [] : isJson ? (jsonPairsOf(line) ?? []) : logfmtPairsOf(line);
   for (const { key, written } of pairs) {
     const hasNoValue = (isJson ? /^(""$|null$|\{|\[\s*\]$)/ : /^(""$|$|[^"]*=)/).test(written);
-    if (hasNoValue || key.length > nameLengthMax) continue;
+    if (key.length > nameLengthMax) continue;
+    if (written === '""' || written === '') empty.push([key, '']);
+    if (hasNoValue) continue;
     (isJson && written.startsWith('[') ? arrays : plain).push([key, unquoted(written)]);
   }
-  return { plain: plain.slice(0, fieldsMax), arrays: arrays.slice(0, fieldsMax) };
+  return { plain: plain.slice(0, fieldsMax), arrays: arrays.slice(0, fieldsMax), empty: empty.slice(0, fieldsMax) };
 }
 
 const inLogql = (values: Values = {}): [string, string][] =>
@@ -164,6 +166,12 @@ export function shownFieldsOf(hit: Hit): FieldValue[] {
     isStored(key, value) ? [] : [{ name: arrayName(key), value, isInLine: true }],
   );
   return [...withKeys(fields, [...plain, ...arrays]), ...ofArrays];
+}
+
+/** Answers the fields whose value is an empty string. A hit lacks such attributes, so they come from the stored pairs. */
+export function emptyFieldsOf(hit: Hit, stored: Pairs): FieldValue[] {
+  const keys = [...stored, ...pairsInLine(hit).empty].flatMap(([key, value]) => (value === '' ? [key] : []));
+  return [...new Set(keys)].map((key) => ({ name: emptyName(key), key, value: '', isInLine: true }));
 }
 
 /** Says why a line without a match was found: `{user=Müller} `. It leaves out what the row has a column for. */

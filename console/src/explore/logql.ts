@@ -58,6 +58,10 @@ export const sentName = (name: string): string => name.replace(/#\d+$/, '');
 export const arrayName = (key: string): string => `${key}#1`;
 export const isArrayName = (name: string): boolean => name.endsWith('#1');
 
+/** To LogQL, `name=""` also means a missing field. The number 0 makes a name that is compared with `empty()`. */
+export const emptyName = (key: string): string => `${key}#0`;
+export const isEmptyName = (name: string): boolean => name.endsWith('#0');
+
 /** Answers the label that a count of this field is grouped by. A sender's name is spelled in its code points. */
 export const groupingName = (name: string): string =>
   isLogqlName(name) ? name : `__field${Array.from(name, (letter) => `_${letter.codePointAt(0)}`).join('')}`;
@@ -69,7 +73,7 @@ export const groupingStagesOf = (names: readonly string[]): string =>
   names.map((name) => (isLogqlName(name) ? '' : ` | label_format ${groupingName(name)}=${operandOf(name)}`)).join('');
 
 const matcherOf = ({ name, isExcluded, value }: Filter): string =>
-  `${operandOf(name)}${isExcluded ? '!=' : '='}${quote(value)}`;
+  `${operandOf(name)}${isExcluded ? '!=' : '='}${value === '' && isEmptyName(name) ? 'empty()' : quote(value)}`;
 
 /** A line that a parser cannot read only lacks the field. */
 const parsers = ' | json | logfmt | drop __error__';

@@ -12,7 +12,7 @@ import { remember } from './box/history.js';
 import { QueryLine } from './box/query-line.js';
 import { SearchBox } from './box/search-box.js';
 import { shownName } from './hits.js';
-import { filterText, logQueryOf, type Compiled } from './logql.js';
+import { filterText, isEmptyName, logQueryOf, type Compiled } from './logql.js';
 import { nameOf, presets, rangeOf, spanAround, spanOf, zoomedOut, type TimeRange } from './time-range.js';
 import { adjust, hrefOfView, search, toggleFilter, type View } from './view.js';
 
@@ -98,14 +98,14 @@ export function Toolbar({ view, topics, compiled, onRefresh }: ToolbarProps): JS
               <span class="ellipsis">
                 {shownName(filter.name)} {filter.isExcluded ? '≠' : '='}{' '}
                 <strong>
-                  <Text value={filter.value} max={60} />
+                  <Text value={filter.value || '""'} max={60} />
                 </strong>
               </span>
               <Button
                 kind="quiet"
                 small
                 icon="close"
-                label={`Remove the filter on ${filter.name}`}
+                label={`Remove the filter on ${isEmptyName(filter.name) ? shownName(filter.name) : filter.name}`}
                 onClick={() => toggleFilter(view, filter)}
               />
             </li>

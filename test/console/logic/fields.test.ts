@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { rankedValues } from '../../../console/src/explore/counts/series.js';
 import { csvHeadOf, csvRowOf } from '../../../console/src/explore/csv.js';
 import {
+  emptyFieldsOf,
   fieldsOf,
   sampleOf,
   shownFieldsOf,
@@ -145,4 +146,30 @@ test('CSV has the chosen columns, with formulas as text', () => {
   expect(csvRowOf(hit, columns)).toBe(
     `${hit.time},unknown,web,'=1+1,-1.10,"a\nb","[""x""]",,"${hit.line!.replaceAll('"', '""')}"\r\n`,
   );
+});
+
+test.each([
+  ['a;=2+2;@b', "a;'=2+2;'@b"],
+  ['a\t +1\t-1+1\t', "a\t' +1\t'-1+1\t"],
+  ['a\n=1;"=2"', `"a\n'=1;'""=2"""`],
+  ['a; b=1\t-\t-1.5\tc', 'a; b=1\t-\t-1.5\tc'],
+])('CSV has no formula for a spreadsheet that splits %j elsewhere', (line, cell) => {
+  const hit = hitOf(line);
+  expect(csvRowOf(hit, [])).toBe(`${hit.time},unknown,web,${cell}\r\n`);
+});
+
+test.each([
+  ['user', '{"user":"","none":null,"a":"b"}', {}],
+  ['http.user', '{"http":{"user":""}}', {}],
+  ['user', 'a=b user=""', {}],
+  ['user', 'user= a=b word', {}],
+  ['user.id', 'text', { 'user.id': '', a: 'b' }],
+])('the empty field %s of %j is shown, and its filter tells it from a missing one', (key, line, attributes) => {
+  const fields = emptyFieldsOf(hitOf(line), Object.entries(attributes));
+  expect(fields).toMatchObject([{ key, value: '' }]);
+  for (const isExcluded of [false, true]) {
+    const query = logQueryOf(everything, [parseFilter(filterText({ ...fields[0]!, isExcluded }))!]);
+    const found = [run(query, line, {}, attributes), run(query, '{"a":"b"}'), run(query, `{"${key}":"ann"}`)];
+    expect(found.map(Boolean), query).toEqual([!isExcluded, isExcluded, isExcluded]);
+  }
 });
