@@ -239,6 +239,7 @@ export class LogboomClient {
       limits,
       recordLimits: serverLimits,
       checkFields: (record) => this.#ignoredFields.check(record, isOfTopic ? undefined : stream),
+      onSecondArgument: (given) => this.#ignoredFields.checkSecondArgument(given),
       labelling: { shared, hasCodec: serverLimits.labels !== undefined },
       codec,
       nextRecordNumber: wanted ? state.nextRecordNumber : 0,
@@ -272,6 +273,7 @@ export class LogboomClient {
       key,
       labels,
       refreshMs,
+      onSecondArgument: (given) => this.#ignoredFields.checkSecondArgument(given),
       countShards: async () => {
         const now = await this.#shardLookup.topic(topic, { signal });
         // The shards of a later topic of the same name are not this one's.

@@ -68,6 +68,27 @@ test('the names of kafkajs, nats.js and S2 lead to ours, also in nested options'
   ]);
 });
 
+test('the name of a last position is told to add 1', async () => {
+  const { client, warnings } = watched();
+  await client.streams.create('last');
+  await client.append('last', ['a'], { expectedRevision: 0, lastSequence: 0, expect: {}, matchSeqNum: 0 } as never);
+  expect(warnings.map((warning) => /expectedNextSeq\?.* add 1 /.test(warning))).toEqual([true, true, true, false]);
+});
+
+test.each(['appender', 'topicAppender'] as const)(
+  '%s warns once of a second argument, but not of an index',
+  async (kind) => {
+    const { client, warnings } = watched();
+    await client.topics.create(kind);
+    const appender = await client[kind](kind);
+    const append: (record: string, second: unknown) => Promise<unknown> = appender.append.bind(appender);
+    await Promise.all(['a', 'b'].map(append));
+    expect(warnings).toEqual([]);
+    for (const text of ['c', 'd']) await append(text, { expectedNextSeq: 0 });
+    expect(warnings).toEqual([expect.stringContaining('ignores its second argument')]);
+  },
+);
+
 test('a short name is not led to another word', () => {
   const { client, warnings } = watched();
   const signal = AbortSignal.abort();
@@ -246,7 +267,7 @@ test('a search in the place of LogQL is sent to compile()', async () => {
   await expect(search.page('{topic=}')).rejects.toThrow(/^(?!.*compile)/);
 });
 
-test('readers, tails, consumers and searches give back a stored key', async () => {
+test('readers, tails and consumers give back a stored key, and hits claim none', async () => {
   const { client } = watched();
   await client.topics.create('keyed');
   const appender = await client.topicAppender('keyed');
@@ -255,14 +276,14 @@ test('readers, tails, consumers and searches give back a stored key', async () =
   await appender.append({ value: 'label', labels: { 'kafka.key': 'first' } });
   await appender.append({ value: 'empty', attributes: { 'kafka.key': '' } });
   await appender.append({ value: 'damaged', attributes: { 'kafka.key.base64': '?' } });
-  await appender.append({ value: 'only routed', key: 'k' });
+  await appender.append({ value: 'only routed', key: 'k', attributes: { kafka_key: 'no' } });
   const keys = [Buffer.from('é'), Buffer.of(255, 0), Buffer.from('first'), Buffer.alloc(0), undefined, undefined];
   const records = await all(client.readTopic('keyed'));
   const consumed = await all(client.consume('keyed', { group: 'keys', untilEnd: true }));
   const hits = await all(client.search.hits('{topic="keyed"}'));
   for (const found of [records, consumed]) expect(found.map(({ key }) => key)).toEqual(keys);
-  // A search treats an empty attribute as absent.
-  expect(hits.map(({ key }) => key)).toEqual(keys.with(3, undefined));
+  // A hit has the same name for the key and for the last record's attribute.
+  expect(hits.map((hit) => 'key' in hit)).toEqual(keys.map(() => false));
   let tailed: Buffer | undefined;
   for await (const { key } of client.tail('keyed', { fromSeq: 0 })) {
     tailed = key;

@@ -60,6 +60,7 @@ export interface AppenderSetup {
   readonly recordLimits: ServerRecordLimits;
   /** Warns of the fields of a record that are not stored. */
   readonly checkFields: (record: RecordInput) => void;
+  readonly onSecondArgument: (given: unknown) => void;
   readonly labelling: Labelling;
   readonly codec: Codec;
   readonly compressor: ClientCompressor;
@@ -245,10 +246,12 @@ export class Appender {
    * @throws TypeError at once for a field of a wrong type, also without affecting other records
    * @throws ClientError APPENDER_FULL: see {@link ready}; OUTCOME_UNKNOWN without a producer; CLOSED
    */
-  append(record: RecordInput): Promise<AppendResult> {
+  append(record: RecordInput): Promise<AppendResult>;
+  append(record: RecordInput, ignored?: unknown): Promise<AppendResult> {
     const refusal = this.#refusal();
     if (refusal) return Promise.reject(refusal);
     try {
+      if (ignored !== undefined) this.#setup.onSecondArgument(ignored);
       this.#setup.checkFields(record);
       this.#batchWithSpace(this.#open.measure(record)).add(record);
     } catch (error) {

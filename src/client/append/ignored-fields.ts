@@ -29,6 +29,16 @@ export class IgnoredFields {
       );
     }
   }
+
+  /** A number is no mistake, because `map` and `forEach` pass an index. */
+  checkSecondArgument(given: unknown): void {
+    if (typeof given === 'number') return;
+    this.#warnings.once(
+      'second argument',
+      () =>
+        "an appender's append() ignores its second argument: put fields into the record, and give options to appender() or client.append()",
+    );
+  }
 }
 
 /** An instance, such as a record that was read, has fields for its own purposes. Jest has an `Object` of its own. */

@@ -33,6 +33,7 @@ export interface TopicAppenderSetup {
   readonly refreshMs: number;
   readonly countShards: () => Promise<number>;
   readonly openShard: (shard: number, shardCount: number) => Promise<Appender>;
+  readonly onSecondArgument: (given: unknown) => void;
   readonly ports: Pick<ClientPorts, 'clock' | 'endTurn'>;
   readonly random: () => number;
   readonly logger: Logger;
@@ -118,7 +119,9 @@ export class TopicAppender {
   }
 
   /** Works like `Appender.append`. @throws LogboomError INVALID_ARGUMENT for a key on the record of a named producer */
-  async append(record: TopicRecordInput): Promise<TopicAppendResult> {
+  append(record: TopicRecordInput): Promise<TopicAppendResult>;
+  async append(record: TopicRecordInput, ignored?: unknown): Promise<TopicAppendResult> {
+    if (ignored !== undefined) this.#setup.onSecondArgument(ignored);
     const shard = this.#shardOf(record);
     const appender = this.#appenderOf(shard);
     const { pendingBytes } = appender;

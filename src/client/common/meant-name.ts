@@ -47,6 +47,12 @@ export function meantName(written: string, known: readonly string[]): string | u
   return nearest !== undefined && isTypo(plain, nearest.toLowerCase()) ? nearest : undefined;
 }
 
+/** Returns a sentence with a space before it, if the value of `written` would be wrong under our name. */
+export function differenceOf(written: string, meant: string): string {
+  const isOfLast = meant === 'expectedNextSeq' && /^expect$|last|previous|revision|version/i.test(written);
+  return isOfLast ? " It is the next record's seq, so add 1 to the last record's." : '';
+}
+
 /** Two other letters make another word of a short one, as `last` of `wait`, or `trim` of `from`. */
 function isTypo(written: string, name: string): boolean {
   if (written.length > 5 || name.startsWith(written) || name.endsWith(written)) return true;

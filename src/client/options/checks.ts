@@ -4,7 +4,7 @@
  */
 import { types } from 'node:util';
 import { ProtobufError } from '../../lib/base/protobuf.js';
-import { meantName } from '../common/meant-name.js';
+import { differenceOf, meantName } from '../common/meant-name.js';
 import type { Warnings } from '../common/warnings.js';
 import { kindOf } from '../wire/input.js';
 import { call, type MethodRules, type Rule } from './rules.js';
@@ -90,7 +90,10 @@ function problemsOf(place: Place, rule: Rule, value: unknown, path: string, warn
     warnings.once(`${place.key} ${prefix}${name}`, () => {
       const known = Object.keys(fields);
       const meant = meantName(name, known);
-      const advice = meant === undefined ? `it takes ${known.join(', ')}` : `did you mean ${prefix}${meant}?`;
+      const advice =
+        meant === undefined
+          ? `it takes ${known.join(', ')}`
+          : `did you mean ${prefix}${meant}?${differenceOf(name, meant)}`;
       return `${place.name} does not know the option ${JSON.stringify(prefix + name.slice(0, 100))}: ${advice}`;
     });
   }

@@ -4,7 +4,6 @@ import type * as wire from '../../lib/proto/generated/logboom/v1/query.js';
 import type { Attribute } from '../../lib/proto/generated/logboom/v1/streams.js';
 import { ClientError, errorOfReason } from '../common/errors.js';
 import { printedValue, type PrintedValue } from '../wire/printing.js';
-import { keepAssignedKey, storedKey } from '../wire/stored-key.js';
 
 /** The keys are LogQL's names, so `service.name` is `service_name`. */
 type Fields = Readonly<Record<string, string>>;
@@ -42,19 +41,6 @@ export class Hit {
   /** The line as UTF-8. */
   get text(): string {
     return this.line.toString('utf8');
-  }
-
-  /** Works like `LogRecord.key`, unless the key is empty or the query has dropped its attribute. */
-  get key(): Buffer | undefined {
-    const fields = [...Object.entries(this.labels), ...Object.entries(this.attributes)];
-    return storedKey(
-      fields.map(([key, value]) => ({ key, value })),
-      '_',
-    );
-  }
-
-  set key(value: Buffer | undefined) {
-    keepAssignedKey(this, value);
   }
 
   toJSON(): HitJson {

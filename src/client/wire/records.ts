@@ -121,7 +121,7 @@ export class LogRecord {
    * only chooses the shard, and is not stored.
    */
   get key(): Buffer | undefined {
-    return storedKey(this.attributes, '.');
+    return storedKey(this.attributes);
   }
 
   set key(value: Buffer | undefined) {

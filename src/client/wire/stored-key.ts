@@ -1,13 +1,10 @@
 /** A record's key is an attribute; docs/formats/kafka-records.md has the rules. */
 
-/** Returns the first valid key, as Kafka's Fetch does. @param dot what stands for a dot in the names */
-export function storedKey(
-  attributes: readonly { readonly key: string; readonly value: string }[],
-  dot: '.' | '_',
-): Buffer | undefined {
+/** Returns the first valid key, as Kafka's Fetch does. */
+export function storedKey(attributes: readonly { readonly key: string; readonly value: string }[]): Buffer | undefined {
   for (const { key, value } of attributes) {
-    if (key === `kafka${dot}key`) return Buffer.from(value);
-    if (key === `kafka${dot}key${dot}base64` && value.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(value))
+    if (key === 'kafka.key') return Buffer.from(value);
+    if (key === 'kafka.key.base64' && value.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(value))
       return Buffer.from(value, 'base64');
   }
   return undefined;
