@@ -201,6 +201,15 @@ describe('commands', () => {
     expect([code, errors]).toEqual([2, expect.stringMatching(/(?=[^]*trim\.mode: "nonsense")[^]*log\.level: "loud"/)]);
   });
 
+  test.each([
+    ['cluster.nodes', 'nodeId: 2\ncluster: { nodes: ["1@127.0.0.1:1", "2@127.0.0.1:24902", "3@127.0.0.1:3"] }'],
+    ['cluster.join', 'nodeId: 2\ncluster: { join: ["127.0.0.1:1"] }'],
+    ['nodeId', 'nodeId: 2'],
+  ])('dev refuses a file with %s, and points to server', async (name, text) => {
+    const { code, errors } = await run(['dev', '--config', await file('member.yaml', text), '--port', '24900']);
+    expect([code, errors]).toEqual([2, expect.stringContaining(`${name} is for a cluster: use \`logboom server`)]);
+  });
+
   test('LOGBOOM_OUTPUT holds for results and for errors, and has to be a format', async () => {
     const env = { LOGBOOM_OUTPUT: 'json' };
     expect(JSON.parse((await run(['status'], { env })).text)).toMatchObject({ answered_by: 1 });

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import type { Configuration, RunningNode, SettingEntry } from '../../node/index.js';
 import { makeContext, type CommandContext } from '../common/context.js';
+import { UsageError } from '../common/failure.js';
 import { formatDuration, formatFields } from '../common/format.js';
 import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
@@ -94,6 +95,20 @@ function devDefaults(givenFor: (flag: string) => unknown, io: CommandIo): string
   ];
 }
 
+/** `dev` logs too little to show that it waits for other nodes, and its defaults do not suit a cluster's member. */
+function refuseCluster({ nodeId, cluster }: Configuration): void {
+  const isSet = {
+    'cluster.nodes': cluster.nodes.length > 0,
+    'cluster.join': cluster.join.length > 0,
+    nodeId: nodeId !== 1,
+  };
+  const [name] = Object.entries(isSet).find(([, value]) => value) ?? [];
+  if (name !== undefined)
+    throw new UsageError(
+      `dev --config runs a single node, but ${name} is for a cluster: use \`logboom server --config\``,
+    );
+}
+
 async function run(
   io: CommandIo,
   configPath: string | undefined,
@@ -106,6 +121,7 @@ async function run(
     flags,
     isDev ? (givenFor) => devDefaults(givenFor, io) : undefined,
   );
+  if (isDev && configPath !== undefined) refuseCluster(configuration);
   // The import is lazy, so that client commands start without loading the server.
   const { runNode } = await import('../../node/index.js');
   const context = makeContext(io, 'text');
