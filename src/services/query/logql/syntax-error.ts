@@ -35,6 +35,11 @@ function advice(query: string, tokens: readonly LogqlToken[], index: number): st
   );
   const isRangeMissing = rangeFunction > before.lastIndexOf('[');
 
+  if (at(0) === 'empty' && at(1) === '(') {
+    const operand = comparisonOperators.has(at(-1)) ? tokens[index - 2] : undefined;
+    const name = operand?.kind === 'word' ? (operand.field?.key ?? operand.text) : 'name';
+    return `empty() needs field() and = or != before it: | field(${quotedExcerpt(name)}) ${at(-1) === '!=' ? '!=' : '='} empty().`;
+  }
   if (found?.kind === 'word' && at(1) === '(' && !keywords.has(at(0))) return 'LogQL has no function of this name.';
   if (index === 0) {
     if (at(0) === '|' || lineFilters.has(at(0))) return 'A query begins with a selector. {} selects all records.';
