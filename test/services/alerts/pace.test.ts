@@ -1,5 +1,5 @@
 /** How often a receiver is asked, in simulated time. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { Pace } from '../../../src/services/alerts/common/ports.js';
 import { StatusError } from '../../../src/services/alerts/common/status-error.js';
 import { AlertWorld, type TestReceiver } from './world.js';
@@ -88,6 +88,17 @@ test('a receiver that answers only 429 becomes a finding, and its alerts still g
   await world.pass(200);
   expect(receiver.taken.map(({ atMs }) => atMs)).toEqual(Array(6).fill(receiver.attemptsMs.at(-1)));
   expect(world.findings()).toEqual([]);
+});
+
+test('only the first pause that a receiver asks for is logged', async () => {
+  const { world, receiver } = await start(single, 1);
+  const warn = vi.spyOn(world.logger, 'warn');
+  refuse(receiver, 429, 2000);
+  await world.pass(20);
+  expect(receiver.attemptsMs.length).toBeGreaterThan(2);
+  expect(warn.mock.calls).toEqual([
+    ['a receiver asks for a pause; its alerts wait', { receiver: 'default', pauseMs: 2000 }],
+  ]);
 });
 
 test('a 429 does not end the finding of a receiver that fails', async () => {

@@ -98,6 +98,7 @@ export class AlertWorld {
   readonly receivers = [new TestReceiver('a', this.clock), new TestReceiver('b', this.clock)] as const;
   readonly named: readonly TestReceiver[];
   readonly changes: StateChange[] = [];
+  readonly logger = { ...noLogger };
   readonly sampleTopic = { firstSeq: 0, records: [] as SampleRecord[], losesAnswers: false };
   /** This list has every attempt to append a record to one of the two topics. */
   readonly appended: { id: string; record: string }[] = [];
@@ -133,7 +134,7 @@ export class AlertWorld {
     );
     const surroundings = { externalLabels: {}, externalUrl: '' };
     this.#parts = {
-      environment: { clock: this.clock, random: nodeEnvironmentParts.random, logger: noLogger },
+      environment: { clock: this.clock, random: nodeEnvironmentParts.random, logger: this.logger },
       metrics: alertMetrics(noMetrics),
       table: this.table,
       featureLevel: () => this.featureLevel,

@@ -79,6 +79,7 @@ export class AlertSender {
   readonly #attempts = new Map<string, number>();
   #failures = 0;
   #throttledMs = 0;
+  #hasLoggedPause = false;
   /** The monotonic time before which no attempt is made. */
   #nextAttemptMs = 0;
   #idle = { revision: -1, untilMs: 0 };
@@ -201,7 +202,12 @@ export class AlertSender {
     }
     this.#nextAttemptMs = clock.monotonicMs() + pauseMs;
     if (isThrottled) this.#throttledMs += pauseMs;
-    if (isThrottled && this.#throttledMs <= throttledMsMax) return;
+    if (isThrottled && this.#throttledMs <= throttledMsMax) {
+      if (!this.#hasLoggedPause)
+        logger.warn('a receiver asks for a pause; its alerts wait', { receiver: name, pauseMs: Math.round(pauseMs) });
+      this.#hasLoggedPause = true;
+      return;
+    }
     if (this.lastError === '')
       logger.warn('a receiver does not take alerts', { receiver: name, detail: problemOf(error) });
     this.lastError = problemOf(error);
