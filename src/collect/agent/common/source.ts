@@ -61,7 +61,10 @@ export type SliceOutcome = 'more' | 'idle' | 'ended';
 export interface AgentSource {
   /** An id that is stable across runs, pipelines and topics, such as `file:/var/log/app.log`. */
   readonly id: string;
-  /** Whether a checkpoint without records is sent immediately. That of another source may wait for company. */
+  /**
+   * Whether a checkpoint without records is sent as soon as the ledger has all earlier losses. That of another source may wait
+   * for company.
+   */
   readonly isUrgent?: boolean;
   /**
    * Runs before the first `read`, with an empty `saved` for a new source. Delivery calls it again if records that were

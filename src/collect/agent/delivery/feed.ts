@@ -200,7 +200,8 @@ export class Feed implements SourceHandle, Schedulable {
       records,
       valueBytes,
       position: { generation: position.generation, hasEnded, checkpoint },
-      after: this.#record(losses.splice(0)),
+      // An urgent checkpoint would overtake a loss that was reported outside of a slice, and a kill would then hide it.
+      after: this.#record(losses.splice(0)) ?? (source.isUrgent ? ledger.lastAdded : undefined),
       batching: isUrgent && source !== ledger ? 'urgent' : 'batched',
       onStored: (recordCount) => {
         positions.acknowledge(position, checkpoint);

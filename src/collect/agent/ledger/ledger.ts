@@ -61,6 +61,8 @@ export function withLosses(totals: LossTotals, losses: readonly CountedLoss[]): 
 /** The loss ledger. To delivery it is one more source, whose checkpoint is the id of an entry. */
 export class Ledger implements AgentSource {
   readonly id = 'ledger';
+  /** The promise of the latest `add`, which covers the earlier entries too. */
+  lastAdded: Promise<void> | undefined;
   readonly #options: LedgerOptions;
   readonly #spool: Spool;
   readonly #run = randomBytes(6).toString('hex');
@@ -91,7 +93,7 @@ export class Ledger implements AgentSource {
    * Resolves when the entries are on the disk or acknowledged. If both fail it resolves anyway, so that collection
    * continues.
    */
-  async add(losses: readonly CountedLoss[], source?: string, topic?: string): Promise<void> {
+  add(losses: readonly CountedLoss[], source?: string, topic?: string): Promise<void> {
     const time = new Date(this.#options.clock.wallMs()).toISOString();
     this.#totals = withLosses(this.#totals, losses);
     for (const { cause, count, bytes, file, offset, detail, labels } of losses) {
@@ -107,7 +109,8 @@ export class Ledger implements AgentSource {
       this.#spool.addOverflow({ cause, topic, time, count, bytes });
     }
     this.#options.wake();
-    if (!(await this.#spool.save())) await this.#acknowledged();
+    this.lastAdded = this.#spool.save().then((isSaved) => (isSaved ? undefined : this.#acknowledged()));
+    return this.lastAdded;
   }
 
   summary(): LedgerStatus {

@@ -292,6 +292,19 @@ describe('the ledger', () => {
     await world.until(() => world.texts('app').length === 2);
   });
 
+  test('an urgent checkpoint waits for a loss that was reported outside of a slice', async () => {
+    const world = new World();
+    world.isDiskFull = true;
+    world.stalledTopics.add(ledgerTopic);
+    const delivery = await world.start();
+    delivery.loss({ labels: {}, cause: 'deleted', bytes: 0 });
+    Object.assign(new LineLog('app').write(1).addTo(delivery, 'logs'), { isUrgent: true });
+    await world.pass(1000);
+    world.stalledTopics.clear();
+    await world.until(() => world.records.length === 2);
+    expect(world.records.map(({ topic }) => topic)).toEqual([ledgerTopic, 'logs']);
+  });
+
   test('what the spool has no room for is summed up, also over a crash, and parse failures leave room for gaps', async () => {
     const world = new World();
     world.isAway = true;
