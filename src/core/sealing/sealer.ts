@@ -309,6 +309,7 @@ export class Sealer {
       outcome: Promise.resolve(false),
     };
     this.#pending.add(pending);
+    const earlierFailure = this.#failures.get(streamId);
     // Only the build holds the draft, so a segment that waits for followers takes no memory.
     pending.outcome = this.#build(pending, loaded, signal)
       .finally(release)
@@ -319,6 +320,8 @@ export class Sealer {
       })
       .then((isSealed) => {
         this.#pending.delete(pending);
+        // A newer failure is that of a later segment, and still stands.
+        if (isSealed && this.#failures.get(streamId) === earlierFailure) this.#failures.delete(streamId);
         for (const other of this.#pending) other.isDoomed ||= !isSealed && other.facts.streamId === streamId;
         return isSealed;
       });
@@ -383,7 +386,6 @@ export class Sealer {
     await copyToQuorum(parts, segment, signal);
     if ((await before) === false || signal.aborted) return false;
     await commitSegment(parts, segment);
-    this.#failures.delete(segment.streamId);
     this.backlog.sealed();
     parts.metrics.count('segments');
     parts.metrics.count('bytes', segment.bytesThrough - segment.bytesBefore);

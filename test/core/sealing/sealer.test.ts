@@ -46,6 +46,31 @@ test('a failure that passes does not hide the lasting one of another stream', as
   expect(node.status.problem).toBe('broken');
 });
 
+test('an earlier segment that is sealed late does not hide the failure of a later one', async () => {
+  const node = await SealingNode.start();
+  const draft = node.codec.draft.bind(node.codec);
+  let proceed = (): void => {};
+  const held = new Promise<void>((resolve) => (proceed = resolve));
+  let count = 0;
+  node.codec.draft = (layout) => {
+    const made = draft(layout);
+    const fail = () => Promise.reject(new Error('broken'));
+    return { ...made, finish: count++ > 0 ? fail : (...args) => held.then(() => made.finish(...args)) };
+  };
+  node.partition.create('app');
+  await node.append('app', 4);
+  await node.tick();
+  expect(node.status.problem).toBe('broken');
+
+  proceed();
+  await expect.poll(() => node.sealed).toHaveLength(1);
+  expect(node.status.problem).toBe('broken');
+
+  node.codec.draft = draft;
+  for (let second = 0; second < 100 && node.sealed.length < 2; second++) await node.tick();
+  expect(node.status.problem).toBe('');
+});
+
 test.each(['ends', 'fails'])('a leader that is deposed in a survey which then %s reports nothing', async (outcome) => {
   const node = await SealingNode.start();
   node.partition.create('app');
