@@ -18,8 +18,10 @@ test('a person signs in, stays signed in, signs the command line in, and signs o
   const port = await freeDevPorts();
   const url = consoleUrlAt(port);
   const provider = await TestProvider.start([url]);
-  const node = await startSignInNode(port, [...provider.flags, '--oidc-token-lifetime-ms=6s']);
+  const node = await startSignInNode(port, [...provider.flags, '--oidc-token-lifetime-ms=12s']);
   await addRoleAndRecords(node);
+  // A node's first search starts its workers, which can outlast such a short token on a busy machine.
+  await administer(node, 'query line');
   const view = `${url}/#/explore?q=line&live=on`;
   const page = await open(view);
   let tails = 0;
