@@ -78,7 +78,7 @@ export interface LastRow {
 
 export interface ExportFileWriters {
   /**
-   * Returns the filter's syntax that needs a feature level, if it has any.
+   * Returns the newer syntax that the filter uses, if any, so that the caller can require its feature level.
    *
    * @throws LogboomError INVALID_ARGUMENT, QUERY_INVALID, QUERY_NOT_SUPPORTED for a spec that cannot be written
    */

@@ -82,7 +82,7 @@ const otherNames: ReadonlyMap<string, readonly string[]> = new Map([
 
 export const namesFor = (name: string): string[] => [name, ...(otherNames.get(name) ?? [])];
 
-/** As in Lucene, `_exists_:user` finds the field with any value. Unlike `user:*`, that includes an empty one. */
+/** This name comes from Lucene. `_exists_:user` finds records that have the field, even an empty one, which `user:*` skips. */
 const existsName = '_exists_';
 
 export const isExistsTest = ({ name, operator }: WrittenField): boolean => name === existsName && operator === ':';
