@@ -13,6 +13,7 @@ export const compiledFiles = {
   scanner: 'src/services/query/segment/scanner/compiled.ts',
   builder: 'src/services/query/segment/write/compiled.ts',
   joiner: 'src/services/query/segment/split/compiled.ts',
+  decoder: 'src/services/protocols/http/records/compiled.ts',
 };
 export type KernelModule = keyof typeof compiledFiles;
 

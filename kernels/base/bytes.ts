@@ -26,6 +26,8 @@ export const enum Ascii {
   Greater = 0x3e,
   Question = 0x3f,
   UpperA = 0x41,
+  UpperT = 0x54,
+  UpperZ = 0x5a,
   OpenBracket = 0x5b,
   Backslash = 0x5c,
   CloseBracket = 0x5d,

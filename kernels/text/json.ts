@@ -16,7 +16,7 @@ export const enum JsonResult {
   BeyondLimits = -3,
 }
 
-const nestingMax = 200;
+let nestingMax = 200;
 const fieldsMax = 10_000;
 const flattenedKeyBytesMax = 1024 * 1024;
 /** Beyond this many earlier fields, a key is not compared with them, and may be a repeated one. */
@@ -31,6 +31,10 @@ let flattenedKeyBytes = 0;
 let valueStart = 0;
 let valueEnd = 0;
 let valueKind = ValueKind.Verbatim;
+
+export function limitNesting(levels: i32): void {
+  nestingMax = levels;
+}
 
 export function readJson(start: i32, end: i32): JsonResult {
   lineEnd = end;

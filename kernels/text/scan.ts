@@ -105,6 +105,25 @@ export function foldText(at: i32, end: i32, distance: i32, gaps: i32): void {
   }
 }
 
+/** Makes only `stringStops`, in the given room, of any text that begins at a multiple of 16. */
+export function scanStrings(at: i32, end: i32, room: i32): void {
+  stringStops = room - (at >> 3);
+  if (ASC_FEATURE_SIMD) {
+    for (; at < end; at += 16) {
+      const bytes = v128.load(at);
+      store<u16>(
+        stringStops + (at >> 3),
+        i8x16.bitmask(v128.or(areQuotesOrControls(bytes), are(bytes, Ascii.Backslash))),
+      );
+    }
+  } else for (; at < end; at++) setBit(stringStops, at, isStringStop(byteAt(at)));
+}
+
+/** @inline */
+function isStringStop(byte: i32): boolean {
+  return byte === Ascii.Quote || byte === Ascii.Backslash || byte < Ascii.Space;
+}
+
 function scanBytes(at: i32, end: i32): void {
   foldText(at, end, toFolded, wordGaps);
   for (; at < end; at++) {
@@ -113,7 +132,7 @@ function scanBytes(at: i32, end: i32): void {
     setBit(separators, at, !isAlphanumeric(byte));
     setBit(wordStops, at, isStop);
     setBit(levelStops, at, isStop);
-    setBit(stringStops, at, byte === Ascii.Quote || byte === Ascii.Backslash || byte < Ascii.Space);
+    setBit(stringStops, at, isStringStop(byte));
     setBit(pairStops, at, byte === Ascii.Quote || byte === Ascii.Equals || byte <= Ascii.Space);
   }
 }
@@ -145,7 +164,7 @@ function scanVectors(at: i32, end: i32): void {
     store<u16>(wordStops + place, marks | initials);
     store<u16>(levelStops + place, marks | (initials & bitsOfNonZero(prefixes)));
 
-    const ofBoth = v128.or(are(bytes, Ascii.Quote), i8x16.le_u(bytes, splat(Ascii.Space - 1)));
+    const ofBoth = areQuotesOrControls(bytes);
     store<u16>(stringStops + place, i8x16.bitmask(v128.or(ofBoth, are(bytes, Ascii.Backslash))));
     store<u16>(
       pairStops + place,
@@ -170,6 +189,11 @@ export function splat(byte: i32): v128 {
 /** @inline */
 function are(bytes: v128, byte: i32): v128 {
   return i8x16.eq(bytes, splat(byte));
+}
+
+/** @inline */
+function areQuotesOrControls(bytes: v128): v128 {
+  return v128.or(are(bytes, Ascii.Quote), i8x16.le_u(bytes, splat(Ascii.Space - 1)));
 }
 
 /** The addition moves the range to the lowest signed values, so that one comparison is enough. @inline */

@@ -20,7 +20,11 @@ export function characterAt(at: i32, end: i32): i32 {
 
 export function isUtf8(at: i32, end: i32): boolean {
   if (isAscii(at, end)) return true;
-  for (; at < end; at += characterBytes(byteAt(at))) if (byteAt(at) >= 0x80 && characterAt(at, end) < 0) return false;
+  while (at < end) {
+    if (byteAt(at) < 0x80) at += i32(ctz(load<u64>(at) & 0x8080808080808080) >> 3);
+    else if (characterAt(at, end) < 0) return false;
+    else at += characterBytes(byteAt(at));
+  }
   return true;
 }
 

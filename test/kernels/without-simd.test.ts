@@ -4,18 +4,22 @@ import { packStored } from '../../src/services/query/segment/batch-facts.js';
 import { SeededRandom, testSeed } from '../integration/support/random.js';
 import { batchOf, randomHex, storedOf } from '../services/query/segment/support.js';
 import { rounds } from '../support/rounds.js';
+import { anyJsonBody } from './json-bodies.js';
 import { anyLines } from './lines.js';
 import { linesAtLimits } from './thresholds.js';
 
 const built = (file: string): string => JSON.stringify(new URL(`../../dist/services/query/${file}`, import.meta.url));
 
-/** Prints the sealed file of each load, and what the kernels of searches find in it. */
+const jsonLines = anyJsonBody(new SeededRandom(1), 'bulk').toString('base64');
+
+/** Prints the sealed file of each load, what the kernels of searches find in it, and the records of some JSON. */
 const program = `
   import { readFileSync } from 'node:fs';
   import { Probe } from ${built('filter/byte-probe.js')};
   import * as scanner from ${built('segment/scanner/scanner.js')};
   import { buildSealedTask } from ${built('sealed/build-task.js')};
   import { compiled } from ${built('segment/write/compiled.js')};
+  import { JsonKernel } from ${built('../protocols/http/records/json-kernel.js')};
   const results = JSON.parse(readFileSync(0, 'utf8')).map((hex, index) => {
     const layout = { topic: 'web', blockBytes: 2 ** 14 };
     const { bytes, search } = buildSealedTask.run({ id: 1, layout, loads: [Buffer.from(hex, 'hex')] });
@@ -29,25 +33,32 @@ const program = `
     places.push(...scanner.codeCounts.subarray(0, 256));
     return [bytes.toString('base64'), places.join(), search.blockCount];
   });
+  const body = Buffer.from('${jsonLines}', 'base64');
+  const kernel = JsonKernel.begin([[{ name: Buffer.from('m') }], [], [{ name: Buffer.from('a') }]], 64);
+  for (let start = 0; start < body.length; start = body.indexOf(10, start) + 1)
+    results.push([kernel.encode(body, start, body.length), kernel.labelsNumber, kernel.record.written.toString('hex')]);
   console.log(JSON.stringify({ hasSimd: WebAssembly.validate(Buffer.from(compiled.withSimd, 'base64')), results }));
 `;
 
-it.runIf(process.arch === 'x64')('a processor without SIMD builds the same files, and finds the same places', () => {
-  const random = new SeededRandom(testSeed());
-  const loads = [
-    ...Array.from({ length: rounds(12, 120) }, () => anyLines(random, 200)),
-    [...linesAtLimits, randomHex(1)(60_000)].map((value) => ({ value })),
-  ].map((lines) => Buffer.from(packStored([storedOf(batchOf(0, lines))])).toString('hex'));
-  const [withSimd, without] = [[], ['--no-enable-sse4-1']].map((flags) => {
-    const options = { input: JSON.stringify(loads), encoding: 'utf8', maxBuffer: 2 ** 30 } as const;
-    const { status, stdout, stderr } = spawnSync(
-      process.execPath,
-      [...flags, '--input-type=module', '-e', program],
-      options,
-    );
-    expect(status, stderr).toBe(0);
-    return JSON.parse(stdout) as { hasSimd: boolean; results: unknown[] };
-  });
-  expect(withSimd?.hasSimd).toBe(true);
-  expect(without).toEqual({ hasSimd: false, results: withSimd?.results });
-});
+it.runIf(process.arch === 'x64')(
+  'a processor without SIMD builds the same files and records, and finds the same places',
+  () => {
+    const random = new SeededRandom(testSeed());
+    const loads = [
+      ...Array.from({ length: rounds(12, 120) }, () => anyLines(random, 200)),
+      [...linesAtLimits, randomHex(1)(60_000)].map((value) => ({ value })),
+    ].map((lines) => Buffer.from(packStored([storedOf(batchOf(0, lines))])).toString('hex'));
+    const [withSimd, without] = [[], ['--no-enable-sse4-1']].map((flags) => {
+      const options = { input: JSON.stringify(loads), encoding: 'utf8', maxBuffer: 2 ** 30 } as const;
+      const { status, stdout, stderr } = spawnSync(
+        process.execPath,
+        [...flags, '--input-type=module', '-e', program],
+        options,
+      );
+      expect(status, stderr).toBe(0);
+      return JSON.parse(stdout) as { hasSimd: boolean; results: unknown[] };
+    });
+    expect(withSimd?.hasSimd).toBe(true);
+    expect(without).toEqual({ hasSimd: false, results: withSimd?.results });
+  },
+);

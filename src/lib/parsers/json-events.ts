@@ -24,6 +24,11 @@ export interface JsonEventsOptions {
    * pass this way.
    */
   readonly endOfObject?: (bytes: Buffer, start: number, end: number) => number;
+  /**
+   * This is called at the beginning of a line outside lists and objects. The caller may take whole lines that are one
+   * object each and not indented, and returns the place after the last line feed that it has taken, or else `start`.
+   */
+  readonly takeLines?: ((bytes: Buffer, start: number) => number) | undefined;
 }
 
 /**
@@ -222,6 +227,7 @@ export class JsonEvents {
   /** Like the other steps, this returns false when it needs more bytes. */
   #readBetween(): boolean {
     const state = this.#state;
+    if (state.beginsLine && state.listDepth < 0 && state.brokenIndentation < 0) this.#offerLines();
     const at = this.#skipBlanks(this.#start);
     const byte = this.#byteAt(at);
     if (byte < 0) return false;
@@ -250,6 +256,13 @@ export class JsonEvents {
     state.hasEmptyList = false;
     this.#at = end;
     return true;
+  }
+
+  #offerLines(): void {
+    const end = this.#options.takeLines?.(this.#bytes, this.#start) ?? this.#start;
+    if (end === this.#start) return;
+    this.#state.indentation = 0;
+    this.#passTo(end);
   }
 
   /** Many lines of text begin with a bracket, so only `[]` alone begins a list, and `[{"` or `[{}`, also with scalars between. */

@@ -1,5 +1,5 @@
 /**
- * The layout of an encoded RecordSet (proto/logboom/v1/streams.proto). Outside this folder, only kernels/rows knows it.
+ * The layout of an encoded RecordSet (proto/logboom/v1/streams.proto). Outside this folder, only kernels/ knows it.
  *
  *     RecordSet  = *( 0x0a length Record / unknown field )
  *     Record     = *( 0x0a length value / 0x10 timestamp / 0x1a length Attribute / unknown field )

@@ -74,6 +74,11 @@ export class RecordTimes {
     return high > usualHighMin && high < this.#usualHighMax;
   }
 
+  /** Whether `read` would take a time with this upper word just as `TimeParser` gives it. */
+  takesAsParsed(high: number): boolean {
+    return this.#parser !== undefined && this.isUsual(high);
+  }
+
   /** Notes that the time fields are taken out of the records. */
   takeFields(areUtc: boolean): void {
     this.taken ??= { overruledZone: areUtc ? this.#zone : undefined };

@@ -141,6 +141,11 @@ export class RecordWriter {
     return this.#routing.hasLabelCodec;
   }
 
+  /** Whether records are stored as their format writes them, so that it may use `tryAddEncoded`. */
+  get takesEncoded(): boolean {
+    return this.#rules === undefined && this.#routing.hasLabelCodec;
+  }
+
   /**
    * Equal sets are stored once per batch. This sorts and encodes: keep the result for as long as the source stays the
    * same.
@@ -331,6 +336,24 @@ export class RecordWriter {
     return this.#add(labels, this.#shardOf(source, key, this.#routing.shardCount));
   }
 
+  /**
+   * Stores a whole record that needs neither a time nor a mark. If it may exceed a limit, this returns false and changes nothing.
+   *
+   * @throws LogboomError REQUEST_TOO_LARGE
+   */
+  tryAddEncoded(fields: ByteBuffer, attributesMax: number, labelSet: EncodedLabelSet, key?: Uint8Array): boolean {
+    const labels = labelSet.count === 0 ? undefined : labelSet;
+    if (
+      this.#labelsProblem(labels) ??
+      this.#sizeProblem(labels, fields.length, 0) ??
+      this.#attributesProblem(attributesMax)
+    )
+      return false;
+    this.#count(fields.length);
+    this.#store(fields, labels, this.#shardOf(labels, key, this.#routing.shardCount));
+    return true;
+  }
+
   #writeGivenTime(text: Buffer): void {
     const { times } = this;
     if (!times.read(text, 0, text.length)) this.mark('time', `the request's time: ${times.problem}`);
@@ -377,12 +400,16 @@ export class RecordWriter {
     this.#count(this.#fields.length);
     const problem = this.problemWith(labels);
     if (problem !== undefined) return problem;
-    const batches = (this.#shards[shard] ??= new ShardBatches(this.#maker));
-    this.#count(batches.add(this.#fields, labels));
-    this.#accepted += 1;
-    this.#countItem();
+    this.#store(this.#fields, labels, shard);
     if (mark !== undefined) this.#countMark(mark.kind, mark.cause);
     return undefined;
+  }
+
+  #store(fields: ByteBuffer, labels: EncodedLabelSet | undefined, shard: number): void {
+    const batches = (this.#shards[shard] ??= new ShardBatches(this.#maker));
+    this.#count(batches.add(fields, labels));
+    this.#accepted += 1;
+    this.#countItem();
   }
 
   /** Works like `end`, for a record that holds an unreadable part of the body. */
@@ -503,13 +530,17 @@ export class RecordWriter {
     return undefined;
   }
 
-  #sizeProblem(labels: EncodedLabelSet | undefined): RecordProblem | undefined {
+  #sizeProblem(
+    labels: EncodedLabelSet | undefined,
+    writtenBytes = this.#fields.length,
+    excessBytes = this.#excessBytes,
+  ): RecordProblem | undefined {
     const { recordBytesMax, batchBytesMax } = this.limits.records;
-    const bytes = this.#fields.length + this.#excessBytes + (labels === undefined ? 0 : fieldHeadBytesMax);
+    const bytes = writtenBytes + excessBytes + (labels === undefined ? 0 : fieldHeadBytesMax);
     if (bytes > recordBytesMax) {
       return { reason: 'RECORD_TOO_LARGE', message: `it has ${bytes} bytes, limits.recordBytes is ${recordBytesMax}` };
     }
-    const inBatch = batchBytesOf(this.#fields.length, labels);
+    const inBatch = batchBytesOf(writtenBytes, labels);
     if (inBatch <= batchBytesMax) return undefined;
     return { reason: 'RECORD_TOO_LARGE', message: `it takes ${inBatch} bytes, limits.batchBytes is ${batchBytesMax}` };
   }

@@ -3,8 +3,8 @@
  * occurrence of a needle's first byte, which is slow for a common letter.
  */
 import type { Literal } from '../common/records.js';
+import { loadModule, WasmInstance } from '../../../lib/platform/wasm.js';
 import { compiled, type KernelFunctions } from './compiled.js';
-import { loadModule, WasmInstance } from './wasm.js';
 
 /** This limit bounds the work for each position. */
 export const probeBytesMax = 64;

@@ -42,6 +42,7 @@ class JsonBody {
   readonly #options: JsonOptions;
   readonly #records: JsonRecordMapper;
   readonly #events: JsonEvents;
+  readonly #lastLineFeed: number;
   /** The end of the line that `out.line` counts. */
   #lineEnd = -1;
   /** The start of the object that `#records` has read ahead, or -1. */
@@ -57,8 +58,13 @@ class JsonBody {
     this.#out = out;
     this.#options = options;
     this.#records = new JsonRecordMapper(out, options);
+    this.#lastLineFeed = body.lastIndexOf(lineFeed);
+    const takeLines = recordsField === undefined ? this.#takeLines : undefined;
     // The body is in memory, and an object may be larger than the record that its fields make.
-    this.#events = new JsonEvents({ eventBytesMax: Infinity, recordsField, endOfObject: this.#readAhead }, this.#take);
+    this.#events = new JsonEvents(
+      { eventBytesMax: Infinity, recordsField, endOfObject: this.#readAhead, takeLines },
+      this.#take,
+    );
     this.#events.restore(structuredClone(piece?.after?.events), body);
   }
 
@@ -86,6 +92,21 @@ class JsonBody {
       hints.push('a list is not closed, so the body may have been cut off');
     return hints;
   }
+
+  readonly #takeLines = (bytes: Buffer, start: number): number => {
+    if (bytes !== this.#body || start < this.#failedUntil) return start;
+    this.#moveTo(start - 1);
+    // A byte order mark comes before the start.
+    if (this.#lineEnd >= start) return start;
+    while (this.#lineEnd < this.#lastLineFeed) {
+      const end = this.#records.tryUsualLine(bytes, this.#lineEnd + 1, this.#lastLineFeed);
+      if (end < 0) break;
+      this.#lineEnd = end;
+      this.#out.line += 1;
+      this.#objects += 1;
+    }
+    return this.#lineEnd + 1;
+  };
 
   readonly #readAhead = (bytes: Buffer, start: number, end: number): number => {
     if (bytes !== this.#body || start < this.#failedUntil) return -1;

@@ -8,6 +8,7 @@ import type { JsonScanner } from '../../../../lib/parsers/common/json-scanner.js
 import { senderTextMarkOf } from '../../../../lib/parsers/common/valid-text.js';
 import { fieldOverheadBytes, fieldsFit, writeFittingValue } from '../../common/fitting.js';
 import { causeBytes, keepUnread } from '../../common/malformed.js';
+import { JsonKernel } from './json-kernel.js';
 import { encodingMarkOf, TimeHint, type TextOptions } from './text-body.js';
 
 /** Nested fields are named with dots. */
@@ -50,6 +51,10 @@ interface KnownLabels {
 }
 
 const knownLabelsMax = 4096;
+/** The kernel reads an unusual line in vain, so it is given up once these outnumber the others by this many. */
+const unusualLinesMax = 32;
+/** A body up to this size has too few lines to pay for a second path, and the main thread then needs no kernel. */
+const smallBodyBytesMax = 8 * 1024;
 
 export class JsonRecordMapper {
   readonly scanner: JsonScanner;
@@ -67,10 +72,19 @@ export class JsonRecordMapper {
   readonly #found: Int32Array;
   /** A cache of label sets, indexed by a hash of their values. */
   readonly #knownLabels = new Map<number, KnownLabels>();
+  /** This has the sets of `#knownLabels` under the kernel's numbers, for as long as they are in that cache. */
+  readonly #numberedLabels: (EncodedLabelSet | undefined)[] = [];
   /** Each message field has the attribute that names it here, if it needs one. */
   readonly #messageMarks: readonly (EncodedLabelSet | undefined)[];
   readonly #fixedKey: Buffer | undefined;
   readonly #hasUtcField: boolean;
+  /** A line without a time field gets another time, or a mark. */
+  readonly #needsTime: boolean;
+  #kernel: JsonKernel | undefined;
+  /** The kernel gets lines while this is positive. */
+  #kernelCredit: number;
+  /** The kernel has left the line that begins here only because its labels are new. */
+  #newLabelsStart = -1;
   #fixedPairs: readonly LabelPair[];
   #fixedLabels: EncodedLabelSet;
   #fixedAttributes: EncodedLabelSet | undefined;
@@ -98,6 +112,9 @@ export class JsonRecordMapper {
     );
     this.#hasUtcField = timeFields.some(namesUtc);
     if (messageFields.length > 0 && timeFields.length > 0) out.times.takeFields(timeFields.every(namesUtc));
+    this.#needsTime =
+      out.times.isAuto || out.times.given !== undefined || (timeFields.length > 0 && !options.isShipped);
+    this.#kernelCredit = out.takesEncoded && keyFields.length === 0 ? unusualLinesMax : 0;
     this.#fixedPairs = labels;
     this.#fixedLabels = out.labels(labels);
     this.#fixedKey = key === undefined ? undefined : Buffer.from(key);
@@ -113,12 +130,46 @@ export class JsonRecordMapper {
     this.#fixedPairs = labels;
     this.#fixedLabels = this.#out.labels(labels);
     this.#knownLabels.clear();
+    this.#numberedLabels.length = 0;
     this.#lastLabels = undefined;
   }
 
   /** Replaces the attributes of the options for the following records. */
   setAttributes(pairs: readonly LabelPair[]): void {
     this.#fixedAttributes = pairs.length === 0 ? undefined : this.#out.labels(pairs);
+    this.#kernel?.setFixedAttributes(this.#fixedAttributes?.encoded);
+  }
+
+  /**
+   * Has the kernel write the line from `start` up to a line feed or `limit`, and returns its end. If this returns -1, the
+   * line is left to `read` and `write`. The body must be the same in all calls.
+   */
+  tryUsualLine(body: Buffer, start: number, limit: number): number {
+    if (body.length <= smallBodyBytesMax || this.#kernelCredit === 0 || this.timeHint.isSampling) return -1;
+    const out = this.#out;
+    const kernel = (this.#kernel ??= this.#beginKernel());
+    const end = kernel.encode(body, start, limit);
+    const isUsual = end >= 0 && (kernel.timeHigh === 0 ? !this.#needsTime : out.times.takesAsParsed(kernel.timeHigh));
+    this.#kernelCredit += isUsual ? 1 : -1;
+    if (!isUsual) return -1;
+    const labels = this.#numberedLabels[kernel.labelsNumber];
+    if (labels === undefined) this.#newLabelsStart = start;
+    const attributesMax = kernel.attributesMax + (this.#fixedAttributes?.count ?? 0);
+    return labels !== undefined && out.tryAddEncoded(kernel.record, attributesMax, labels, this.#fixedKey) ? end : -1;
+  }
+
+  #beginKernel(): JsonKernel {
+    const named = this.#names.map((name, slot) => ({ name, mark: this.#messageMarks[slot]?.encoded }));
+    const kernel = JsonKernel.begin(
+      [
+        named.slice(0, this.#firstTimeSlot),
+        named.slice(this.#firstTimeSlot, this.#firstKeySlot),
+        named.slice(this.#firstLabelSlot),
+      ],
+      this.#out.limits.nesting,
+    );
+    kernel.setFixedAttributes(this.#fixedAttributes?.encoded);
+    return kernel;
   }
 
   /** A format that fills `fields` itself calls this in place of `read`. */
@@ -148,6 +199,9 @@ export class JsonRecordMapper {
     const message = this.#firstFound(0, this.#firstTimeSlot);
     const key = this.#firstFound(this.#firstKeySlot, this.#firstLabelSlot);
     const labels = this.#labels();
+    if (this.#kernel !== undefined && this.#start === this.#newLabelsStart)
+      this.#numberedLabels[this.#kernel.labelsNumber] = labels;
+    this.#newLabelsStart = -1;
     this.#writeFields(message);
     if (problem !== undefined) out.mark('syntax', problem);
     if (this.#options.isShipped) out.markEncoding(senderTextMarkOf(input, this.#start, this.#end));
@@ -344,6 +398,8 @@ export class JsonRecordMapper {
     );
     const own = labelFields.flatMap((name, at): LabelPair[] => (values[at] ? [[name, values[at].toString()]] : []));
     const set = this.#out.labels(new Map([...this.#fixedPairs, ...own]));
+    // A set that has left the caches is written into its batch again, and the kernel must not change a batch's bytes.
+    if (known !== undefined || this.#knownLabels.size === knownLabelsMax) this.#numberedLabels.length = 0;
     if (this.#knownLabels.size === knownLabelsMax) this.#knownLabels.clear();
     const made = { values, set };
     this.#knownLabels.set(hash, made);

@@ -108,6 +108,10 @@ export class TimeHint {
     this.#left = isWanted && times.isUnset ? sampledRecords : 0;
   }
 
+  get isSampling(): boolean {
+    return this.#left > 0;
+  }
+
   sample(bytes: Buffer, start: number, end: number): void {
     if (this.#left === 0) return;
     this.#left -= 1;

@@ -57,6 +57,7 @@ export const bulkFormat: ItemFormat = {
       const start = ranges[at] as number;
       const end = ranges[at + 1] as number;
       setIndex(at / 2);
+      if (records.tryUsualLine(body, start, end) >= 0) continue;
       try {
         scanner.reset(body, start, end);
         records.read();

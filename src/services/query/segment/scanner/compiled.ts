@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: 7eee7a329a60c44ca378eb5070acdd0b
+// `npm run generate` compiles this from kernels/. Digest of the sources: 3fd9f82199c195c732ac4afca0b725e2
 
 export interface KernelFunctions {
   readonly findState: (row: number, to: number, state: number) => number;

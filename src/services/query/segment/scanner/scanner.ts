@@ -3,7 +3,7 @@
  * Their input is copied in, which costs far less than a pass over it. kernels/scanner.ts describes each loop.
  */
 import { varintBytesMax } from '../../../../lib/base/varint.js';
-import { loadModule, WasmInstance } from '../../filter/wasm.js';
+import { loadModule, WasmInstance } from '../../../../lib/platform/wasm.js';
 import { groupRowsMax } from '../directory.js';
 import { unreadable, type PartReader } from '../part.js';
 import { compiled, type KernelFunctions } from './compiled.js';

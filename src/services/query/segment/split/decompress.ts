@@ -5,7 +5,7 @@
 import { viewOf } from '../../../../lib/base/byte-buffer.js';
 import { CompressionError } from '../../../../lib/base/ports/compressor.js';
 import { decompressTrustedInto } from '../../../../lib/zstd/trusted.js';
-import { loadModule, WasmInstance } from '../../filter/wasm.js';
+import { loadModule, WasmInstance } from '../../../../lib/platform/wasm.js';
 import { compiled, type KernelFunctions } from './compiled.js';
 
 /** A split text begins with this number, as no zstd frame does, and with the size of its sections. */

@@ -17,7 +17,7 @@ import { endOfQuery } from '../../../../lib/parsers/url-query.js';
 import { readAttributes } from '../../../../lib/records/reader.js';
 import { writeAttributes } from '../../../../lib/records/writer.js';
 import { noFilter, shapeOfFilter, type BloomFilter, type FilterSizing } from '../../filter/bloom.js';
-import { loadModule, WasmInstance } from '../../filter/wasm.js';
+import { loadModule, WasmInstance } from '../../../../lib/platform/wasm.js';
 import { foldBeyondAscii } from '../../filter/words.js';
 import { PartReader, PartWriter } from '../part.js';
 import { compiled, type KernelFunctions } from './compiled.js';
