@@ -17,6 +17,11 @@ const benchmarks: readonly Benchmark[] = [
   ['ingest-rules', () => import('./ingest/rules.js'), 'the CPU time that ten ingest rules add'],
   ['sql', () => import('./sql/main.js'), "SQL, beside search and DuckDB's appender"],
   ['tiers', () => import('./tiers/main.js'), 'queries and reads of history that is only in an object store'],
+  [
+    'bucket',
+    () => import('./bucket/main.js'),
+    'the month in an object store: new nodes, and searches with empty caches',
+  ],
   ['recovery-point', () => import('./recovery-point.js'), 'what a restore would lose, and the cost of less'],
   ['alerts', () => import('./alerts/main.js'), 'the delay of notifications, and the cost of many rules'],
   ['patterns', () => import('./patterns/main.js'), 'the accuracy and speed of the pattern miner'],

@@ -1,16 +1,14 @@
 /** A month of logs, searched, counted and asked in SQL, beside VictoriaLogs: docs/overview/benchmarks.md has the method. */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import path from 'node:path';
-import { readPieces } from '../corpus/corpus.js';
 import { unlessWrong } from '../driver/answers.js';
-import { Comparison, comparisonCommand, type ComparisonFlags, type SystemName } from '../driver/comparison.js';
-import { push, type System } from '../driver/systems.js';
+import { Comparison, comparisonCommand, type ComparisonFlags } from '../driver/comparison.js';
+import type { System } from '../driver/systems.js';
 import { decimalArgument, expressionArgument, positiveArgument } from '../support/flags.js';
-import { removeDirectory, scratchDirectory } from '../support/scratch.js';
+import { scratchDirectory } from '../support/scratch.js';
 import { geometricMean, medianMsOf } from '../support/statistics.js';
 import { cpuSecondsWhenQuiet, diskBytesOf } from '../support/usage.js';
 import { askerOf } from './ask.js';
-import { Company, dayMs, type Plan, type Subjects } from './company.js';
+import type { Plan } from './company.js';
+import { keptLoad, keptPlan } from './load.js';
 import { questionsOf, type Question } from './questions.js';
 
 const flags = comparisonCommand('month')
@@ -22,41 +20,6 @@ const flags = comparisonCommand('month')
   .opts<ComparisonFlags & { gigabytes: number; only?: RegExp; seed: number; keep?: string }>();
 const comparison = new Comparison(flags);
 const root = flags.keep ?? scratchDirectory(flags.directory);
-
-const connections = 3;
-const quietSeconds = 10;
-
-interface Load {
-  readonly subjects: Subjects;
-  readonly cpuSeconds: number;
-}
-
-/** Returns what an earlier run has noted in the file, or else notes there what `make` gives. */
-async function kept<Value>(file: string, make: () => Value | Promise<Value>): Promise<Value> {
-  mkdirSync(path.dirname(file), { recursive: true });
-  if (!existsSync(file)) writeFileSync(file, JSON.stringify(await make()));
-  return JSON.parse(readFileSync(file, 'utf8')) as Value;
-}
-
-async function load(name: SystemName, dataDirectory: string, plan: Plan): Promise<Load> {
-  removeDirectory(dataDirectory);
-  const system = await comparison.start(name, dataDirectory);
-  const company = new Company(plan, readPieces().pieces);
-  const showProgress = (): void =>
-    console.log(`${system.title} has ${company.lines} lines, ${(company.bytes / 1e9).toFixed(1)} GB`);
-  const timer = setInterval(showProgress, 30_000).unref();
-  const bodies = company.pushes();
-  const sendSome = async (): Promise<void> => {
-    for (const body of bodies) await push(system.pushUrl, body);
-  };
-  await Promise.all(Array.from({ length: connections }, sendSome));
-  clearInterval(timer);
-  showProgress();
-  await system.flush();
-  const cpuSeconds = await cpuSecondsWhenQuiet(system.pid, quietSeconds);
-  await system.stop();
-  return { subjects: company.subjects, cpuSeconds };
-}
 
 /** The first server's answers, which the second must give too. */
 const answers = new Map<Question, number>();
@@ -82,17 +45,12 @@ async function measure(system: System, kind: string, questions: readonly Questio
 }
 
 await comparison.run(async () => {
-  const plan = await kept<Plan>(path.join(root, 'plan.json'), () => ({
-    bytes: flags.gigabytes * 1e9,
-    seed: flags.seed,
-    endMs: Math.floor(Date.now() / dayMs) * dayMs,
-  }));
+  const plan = await keptPlan(root, flags);
   console.log(`${plan.bytes / 1e9} GB with the seed ${plan.seed}, in ${root}`);
   const systems: System[] = [];
   let questions: Record<string, Question[]> = {};
   for (const name of comparison.names) {
-    const data = path.join(root, name, 'data');
-    const { subjects, cpuSeconds } = await kept(path.join(root, name, 'load.json'), () => load(name, data, plan));
+    const { data, subjects, cpuSeconds } = await keptLoad(root, name, plan, (data) => comparison.start(name, data));
     const system = await comparison.start(name, data);
     await cpuSecondsWhenQuiet(system.pid, 2, 0.1);
     comparison.report.add(system.title, { 'ingest, CPU s': cpuSeconds, 'disk, MB': diskBytesOf(data) / 1e6 });
