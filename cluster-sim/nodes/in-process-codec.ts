@@ -12,6 +12,7 @@ import {
 } from '../../src/lib/base/ports/segment-codec.js';
 import type { StoredBatch } from '../../src/services/query/segment/batch-facts.js';
 import { derivedVersion } from '../../src/services/query/segment/directory.js';
+import { overviewOf } from '../../src/services/query/segment/overview.js';
 import { bytesInMemory, PartFile } from '../../src/services/query/segment/part-file.js';
 import { unreadable } from '../../src/services/query/segment/part.js';
 import { buildSealed, damagedBatch, type SealedBatch } from '../../src/services/query/sealed/build.js';
@@ -44,6 +45,7 @@ export function inProcessSegmentCodec({ disk, compressor }: Parts): SegmentCodec
     draft: (layout) => draftOf(layout, compressor),
     table: async (source, signal) => batchTableOf(await open(source, signal), pathOfSource(source)),
     producerSpans: async (source, signal) => spansOf(await open(source, signal), pathOfSource(source)),
+    overview: async (path, signal) => overviewOf(await open(path, signal)),
     async payloads(source, { indexes }, signal) {
       const file = await open(source, signal);
       const { table, decoder } = openSealed(file, pathOfSource(source));

@@ -276,6 +276,7 @@ export class MemberProgram implements ServerProgram {
         this.#watched(codec.draft({ ...layout, searchVersion, blockBytes: layout.blockBytes && blockBytes }), clock),
       table: (...args) => codec.table(...args),
       producerSpans: (...args) => codec.producerSpans(...args),
+      overview: (...args) => codec.overview(...args),
       payloads: (...args) => codec.payloads(...args),
     };
   }

@@ -1,5 +1,5 @@
 /** The module of the thread that reads sealed segments. */
 import { serveTasks } from '../lib/platform/worker-pool.js';
-import { payloadsTask, spansTask, tableTask } from '../services/query/sealed/read-tasks.js';
+import { overviewTask, payloadsTask, spansTask, tableTask } from '../services/query/sealed/read-tasks.js';
 
-serveTasks([tableTask, spansTask, payloadsTask]);
+serveTasks([tableTask, spansTask, overviewTask, payloadsTask]);

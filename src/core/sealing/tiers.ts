@@ -239,12 +239,25 @@ export class Tiers {
     } finally {
       release();
     }
+    await replica.segments.keepOverview(segment, this.#livenessOf(segment), signal);
     // The limits may have been raised while the object was read.
     if (segment.toSeq > (this.#boundaryOf(segment.streamId)?.coldSeq ?? 0) || !this.isRemote(segment)) return false;
     this.#assertEvictable(segment);
     await replica.segments.files.evict(segment);
     metrics.count('evicted');
     return true;
+  }
+
+  /** The cache keeps the function for long, so it holds no descriptor. */
+  #livenessOf({ id, streamId, toSeq }: SealedSegment): () => boolean {
+    return () => {
+      try {
+        return this.#parts.replica.machine.segments.isLive({ id, streamId, toSeq });
+      } catch (error) {
+        if (!isLogboomError(error)) throw error;
+        return false;
+      }
+    };
   }
 
   /** A replica may delete a live segment's file only if the user has set local limits, and the segment is archived. */

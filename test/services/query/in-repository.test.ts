@@ -142,6 +142,26 @@ test('an object that is removed or damaged is an error or a gap that names its s
   expect([stats.remoteRequests, stats.cachedBytes > 0]).toEqual([0, true]);
 });
 
+test('a node keeps the directory and the summary of a file that it evicts', async () => {
+  const { node } = await startTiered(
+    '--sealing-segment-batches=1',
+    '--query-block-bytes=256KiB',
+    '--disk-low-water-mark-bytes=0',
+  );
+  const client = clientOf(node);
+  await client.topics.create('web');
+  const random = new SeededRandom(1);
+  await node.append(
+    'web',
+    Array.from({ length: 3000 }, () => `served ${random.bytes(100).toString('hex')}`),
+  );
+  await leaveDisk(node, ['web']);
+  const { hits, stats } = await client.search.page('{} |= "OOMKilled"');
+  expect([hits, stats.remoteRequests, stats.cachedBytes > 0]).toEqual([[], 0, true]);
+  const counted = await ask(node, 'SELECT count(*)::INT FROM web');
+  expect([rowsIn(counted), counted.stats.remoteRequests]).toEqual([[[3000]], 0]);
+});
+
 test('the command line names all seqs of lost objects that follow each other, and says where to go on', async () => {
   const { node, repository } = await startTiered('--sealing-segment-batches=1');
   await clientOf(node).topics.create('web');

@@ -2,8 +2,15 @@
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { SegmentCodec, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
+import {
+  SegmentUnreadable,
+  type PlacedSegment,
+  type SegmentCodec,
+  type SegmentReader,
+  type SegmentRef,
+} from '../../../lib/base/ports/segment-codec.js';
 import type { ReplicaTransport } from '../common/types.js';
 import type { ColdCache } from './cold/cold-cache.js';
 import { ColdReads } from './cold/cold-reads.js';
@@ -34,6 +41,8 @@ export type CopyHandler = (descriptor: Uint8Array, holder: ReplicaId, signal: Ab
 const timeoutsMs = { range: 30_000, copy: 120_000 };
 /** The answer to a request for a copy is empty, but an error counts against the limit too. */
 const errorBytesMax = 2 ** 16;
+/** The cache must not become a second copy of small files, which take few requests anyway. */
+const overviewShareMax = 1 / 8;
 
 export class ReplicaSegments {
   readonly files: SegmentFiles;
@@ -118,6 +127,21 @@ export class ReplicaSegments {
    */
   async load(segment: SegmentRef, signal: AbortSignal): Promise<Uint8Array> {
     return (await this.files.readChecked(segment)) ?? this.fetch(segment, signal);
+  }
+
+  /** Copies the directory and the summary of a file into the cold cache. A failure costs later searches two requests. */
+  async keepOverview(segment: PlacedSegment, isLive: () => boolean, signal: AbortSignal): Promise<void> {
+    if (!this.#parts.coldCache.usesDisk || !this.files.has(segment)) return;
+    try {
+      const ranges = await this.codec.overview(this.files.pathOf(segment), signal);
+      if (ranges.reduce((sum, { length }) => sum + length, 0) > overviewShareMax * segment.fileBytes) return;
+      for (const { offset, length } of ranges) {
+        const bytes = await this.files.read(segment, offset, length);
+        if (bytes?.length === length) await this.cold.keep(segment, { offset, bytes }, isLive);
+      }
+    } catch (error) {
+      if (!(error instanceof SegmentUnreadable || isLogboomError(error) || isDiskError(error))) throw error;
+    }
   }
 
   /** Resolves when the other replica has the file synced. @throws LogboomError as `ReplicaTransport.ask` */

@@ -223,6 +223,8 @@ export interface SegmentCodec {
    * one above its last.
    */
   producerSpans(source: SegmentSource, signal?: AbortSignal): Promise<Float64Array>;
+  /** Returns the ranges in which a search of the repository finds the directory and the summary. A plain file is unreadable. */
+  overview(path: string, signal?: AbortSignal): Promise<ByteRange[]>;
   /**
    * Each payload is in its batch's codec and holds the RecordSet that was sent, byte for byte. The compressed bytes may
    * differ.

@@ -10,6 +10,7 @@ import { catchMissing, readFailureOf, type ReadFailure } from '../segment/fetche
 import { GroupReader } from '../segment/group-reader.js';
 import { unreadable } from '../segment/part.js';
 import type { SegmentFile } from '../segment/segment-file.js';
+import { sourcesOfBlock } from '../segment/source-totals.js';
 import type { WantedRecords } from '../common/wanted-records.js';
 import { manyTopics } from '../records/fields.js';
 
@@ -71,7 +72,8 @@ export class SegmentBlocks {
     for (const [number, block] of this.all.entries()) {
       if (!this.wanted.hasAny(block) || !period.touches(block.minMs, block.maxMs)) continue;
       const error = catchMissing(() => {
-        if (this.#hasOthers(block) || filters.mayMeet(number, pipeline.requirements.condition)) numbers.push(number);
+        const mayMeet = this.#hasOthers(block) || filters.mayMeet(number, pipeline.requirements.condition);
+        if (mayMeet && !this.#failsByLabels(block, pipeline)) numbers.push(number);
       });
       needed ??= error;
     }
@@ -81,10 +83,12 @@ export class SegmentBlocks {
 
   /**
    * Call before the blocks are searched for hits in the repository. A group's column is then not fetched if it takes more
-   * than half as much as these blocks' text, which their hits need anyway.
+   * than half as much as these blocks' text, which their hits need anyway. The other parts of a record come with the text.
    */
   preferText(numbers: readonly number[]): void {
     this.#prefersText = true;
+    for (const { parts } of this.#file.directory.groups)
+      this.#file.fetchTogether([parts.seqs, parts.nanos, parts.lengths, parts.shapes]);
     for (const number of numbers) {
       const { text } = this.at(number);
       const group = this.#groups[number] as RowGroup;
@@ -115,6 +119,13 @@ export class SegmentBlocks {
   /** The filters of such a block are not asked, or the work of a search would tell the caller which words another topic has. */
   #hasOthers(block: Block): boolean {
     return this.#file.hasOthers && !this.wanted.hasAll(block);
+  }
+
+  /** Once the runs are fetched, they take the place of the filters' keys of labels. */
+  #failsByLabels(block: Block, pipeline: QueryPipeline): boolean {
+    if (!this.#file.hasFetchedRuns) return false;
+    const { totals, mayHaveAttribute } = sourcesOfBlock(this.#file, block, this.topic);
+    return totals.sources.every((source) => pipeline.judge(totals.labelSets.at(source), mayHaveAttribute) === 'none');
   }
 
   get #filters(): BlockFilters {

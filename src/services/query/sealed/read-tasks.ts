@@ -1,8 +1,9 @@
 /** Reads sealed files in a worker thread. */
 import { mib } from '../../../lib/base/units.js';
 import { cacheWithinLimit } from '../../../lib/platform/container.js';
-import type { BatchTable, PayloadsWanted, SegmentSource } from '../../../lib/base/ports/segment-codec.js';
+import type { BatchTable, ByteRange, PayloadsWanted, SegmentSource } from '../../../lib/base/ports/segment-codec.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
+import { overviewOf } from '../segment/overview.js';
 import { PartFile } from '../segment/part-file.js';
 import { withFileBytes } from '../segment/segment-file.js';
 import { FetchedBytes, readFailureOf, type ReadFailure } from '../segment/fetched-bytes.js';
@@ -33,6 +34,11 @@ export const tableTask: Task<SegmentSource, SealedReadOutput<BatchTable>> = {
 export const spansTask: Task<SegmentSource, SealedReadOutput<Float64Array>> = {
   name: 'read-spans',
   run: (source) => reading(source, spansOf),
+};
+
+export const overviewTask: Task<string, SealedReadOutput<ByteRange[]>> = {
+  name: 'read-overview',
+  run: (path) => reading(path, overviewOf),
 };
 
 export const payloadsTask: Task<

@@ -20,6 +20,7 @@ import type * as reads from './read-tasks.js';
 const buildTask: TaskName<typeof buildSealedTask> = { name: 'build-sealed' };
 const tableTask: TaskName<typeof reads.tableTask> = { name: 'read-table' };
 const spansTask: TaskName<typeof reads.spansTask> = { name: 'read-spans' };
+const overviewTask: TaskName<typeof reads.overviewTask> = { name: 'read-overview' };
 const payloadsTask: TaskName<typeof reads.payloadsTask> = { name: 'read-payloads' };
 
 interface CodecWorkers {
@@ -39,6 +40,7 @@ export function workerSegmentCodec({ builders, readers }: CodecWorkers): Segment
     draft: (layout) => draftOf(layout, builders),
     table: async (source, signal) => valueOf(await readers.run(tableTask, source, [], signal)),
     producerSpans: async (source, signal) => valueOf(await readers.run(spansTask, source, [], signal)),
+    overview: async (path, signal) => valueOf(await readers.run(overviewTask, path, [], signal)),
     payloads: (source, wanted, signal) => prefetcher.payloads(source, wanted, signal),
   };
 }

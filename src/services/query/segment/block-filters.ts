@@ -8,6 +8,7 @@ import type { Block, Directory } from './directory.js';
 import { GroupOddNames } from './odd-names.js';
 import { unreadable, type Part } from './part.js';
 import type { SegmentFile } from './segment-file.js';
+import { nextWindows } from './stripe-choice.js';
 import { WordList } from './word-list.js';
 
 /** The trait `oddEscapes` misses a colour code whose first byte is written in these ways, in some form of the line. */
@@ -61,6 +62,8 @@ export class BlockFilters {
         return this.#oddNamesOf(block).mayHaveUnkeyed(condition.names) && this.mayMeet(block, condition.part);
       }
       case 'stored':
+        // The runs tell which labels a block has, so stripes are not worth a request once the runs are fetched.
+        if (this.#file.hasFetchedRuns && !this.#mayHaveAttribute(block, condition.name)) return true;
         return this.#filtersOf('grams').mayHoldAll(block, keysOfStored(condition));
       case 'attribute':
         return this.#mayHaveAttribute(block, condition.name);
@@ -156,6 +159,8 @@ class StripedFilters {
   readonly #stripes: (Buffer | undefined)[] = [];
   /** The offset of each block within a stripe, followed by the size of a stripe. */
   readonly #starts = [0];
+  /** The stripes to fetch for the keys of a needle, which are the same for all blocks. */
+  readonly #nextStripes = new Map<Int32Array, Part[]>();
 
   constructor(file: SegmentFile, blocks: readonly Block[], kind: FilterKind) {
     this.#file = file;
@@ -166,31 +171,54 @@ class StripedFilters {
     for (const { stripeBytes } of this.#shapes) this.#starts.push((start += stripeBytes));
   }
 
-  mayHoldAll(block: number, keys: ArrayLike<number>): boolean {
-    for (let at = 0; at < keys.length; at += 1) if (!this.#mayHold(block, keys, at)) return false;
+  mayHoldAll(block: number, keys: Int32Array): boolean {
+    if (!this.#passes(block, keys)) return false;
+    if (this.#file.isLocal || !this.#hasFilter(block)) return true;
+    const stripes = this.#nextStripes.get(keys) ?? this.#chooseStripes(keys);
+    this.#nextStripes.set(keys, stripes);
+    this.#file.require(stripes);
     return true;
   }
 
-  mayHoldAny(block: number, keys: ArrayLike<number>): boolean {
-    for (let at = 0; at < keys.length; at += 1) if (this.#mayHold(block, keys, at)) return true;
+  mayHoldAny(block: number, keys: readonly number[]): boolean {
+    if (!this.#file.isLocal && this.#hasFilter(block)) this.#file.require(keys.map((key) => this.#partOf(key)));
+    for (const key of keys) if (this.#mayHold(block, key)) return true;
     return false;
   }
 
-  #mayHold(block: number, keys: ArrayLike<number>, at: number): boolean {
-    const shape = this.#shapes[block] as FilterShape;
-    if (shape.stripeBytes === 0) return true;
-    const key = keys[at] as number;
-    const stripe = (this.#stripes[stripeOf(key, this.#parts.length)] ??= this.#readStripe(keys, at));
-    return mayHold(shape, stripe, this.#starts[block] as number, key);
+  #hasFilter(block: number): boolean {
+    return (this.#shapes[block] as FilterShape).stripeBytes > 0;
   }
 
-  /** Reads the stripe of the key at this place, and announces the others of its round. */
-  #readStripe(keys: ArrayLike<number>, at: number): Buffer {
-    const end = Math.min(keys.length, at - (at % this.#keysPerRound) + this.#keysPerRound);
-    const parts: Part[] = [];
-    for (let next = at; next < end; next += 1) parts.push(this.#partOf(keys[next] as number));
-    this.#file.require(parts);
-    return this.#file.indexBytes(parts[0] as Part);
+  #passes(block: number, keys: Int32Array): boolean {
+    for (let at = 0; at < keys.length; at += 1) if (!this.#mayHold(block, keys[at] as number)) return false;
+    return true;
+  }
+
+  /** A stripe that is yet to be fetched rules nothing out. */
+  #mayHold(block: number, key: number): boolean {
+    const shape = this.#shapes[block] as FilterShape;
+    if (shape.stripeBytes === 0) return true;
+    const stripe = (this.#stripes[stripeOf(key, this.#parts.length)] ??= this.#readStripe(this.#partOf(key)));
+    return stripe === undefined || mayHold(shape, stripe, this.#starts[block] as number, key);
+  }
+
+  #readStripe(part: Part): Buffer | undefined {
+    return this.#file.has(part) ? this.#file.indexBytes(part) : undefined;
+  }
+
+  #chooseStripes(keys: Int32Array): Part[] {
+    const parts = this.#parts;
+    const needle = Array.from(keys, (key) => ({
+      stripe: stripeOf(key, parts.length),
+      isFetched: this.#file.has(this.#partOf(key)),
+    }));
+    if (needle.every(({ isFetched }) => isFetched)) return [];
+    const left = this.#shapes.filter((_, block) => this.#hasFilter(block) && this.#passes(block, keys));
+    // The stripes lie next to each other, and so they take one request.
+    return nextWindows(needle, this.#keysPerRound, left.length).flatMap(([first, last]) =>
+      parts.slice(first, last + 1),
+    );
   }
 
   #partOf(key: number): Part {

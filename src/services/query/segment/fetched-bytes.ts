@@ -10,9 +10,7 @@ import {
   type FetchedRange,
   type MissingRanges,
 } from '../../../lib/base/ports/segment-codec.js';
-import type { SearchSegment } from '../common/segments.js';
-import { stripeCounts } from '../filter/bloom.js';
-import { groupRowsMax, sketchBytesMax } from './directory.js';
+import { contains } from './overview.js';
 import type { FileBytes } from './part-file.js';
 
 /** A task returns this instead of throwing, because an error loses its class on the way to the main thread. */
@@ -27,11 +25,6 @@ export function readFailureOf(error: unknown): ReadFailure {
   throw error;
 }
 
-/** Slightly generous estimates of a directory's size. An estimate that is too low costs one more request. */
-const directoryBytes = { fixed: 256, stripe: 13, group: 96, block: 55 };
-const stripeCount = Object.values(stripeCounts).reduce((sum, count) => sum + count);
-const groupBlocks = 12;
-
 export class FetchedBytes implements FileBytes {
   readonly size: number;
   readonly fetchedBytes: number;
@@ -40,6 +33,7 @@ export class FetchedBytes implements FileBytes {
   needed: RangesNeeded | undefined;
   readonly #fetched: readonly FetchedRange[];
   readonly #missing = { ranges: [] as ByteRange[], isIndex: true };
+  readonly #clusters: ByteRange[] = [];
 
   constructor({ size, ranges }: FetchedFile) {
     this.size = size;
@@ -52,20 +46,21 @@ export class FetchedBytes implements FileBytes {
     this.#missing.isIndex = false;
   }
 
-  /** Requires the trailer and the directory together, so that they take one request. @throws RangesNeeded */
-  requireEnd({ blockCount, fromSeq, toSeq }: SearchSegment): void {
-    const { fixed, stripe, group, block } = directoryBytes;
-    const groups = Math.ceil(blockCount / groupBlocks + (toSeq - fromSeq) / groupRowsMax);
-    const index = stripeCount * stripe + sketchBytesMax(blockCount);
-    const length = Math.min(this.size, fixed + index + groups * group + blockCount * block);
-    this.require([{ offset: this.size - length, length }]);
+  /** From now on, a missing range within the cluster is fetched with all the rest of it. */
+  addCluster(cluster: ByteRange | undefined): void {
+    if (cluster !== undefined && cluster.offset + cluster.length <= this.size) this.#clusters.push(cluster);
+  }
+
+  has(range: ByteRange): boolean {
+    return range.length === 0 || this.#holding(range) !== undefined;
   }
 
   /** @throws RangesNeeded */
   require(ranges: readonly ByteRange[]): void {
-    const absent = ranges.filter((range) => range.length > 0 && this.#holding(range) === undefined);
-    for (const { offset, length } of absent) {
-      if (this.#missing.ranges.some((known) => known.offset === offset)) continue;
+    const absent = ranges.filter((range) => !this.has(range));
+    for (const range of absent) {
+      if (this.#missing.ranges.some((known) => contains(known, range))) continue;
+      const { offset, length } = this.#clusters.find((cluster) => contains(cluster, range)) ?? range;
       this.#missing.ranges.push({ offset, length });
       this.missingBytes += length;
     }

@@ -1,4 +1,5 @@
 /** The part of a group that names its columns of fields. */
+import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import type { RowGroup } from './directory.js';
 import type { SegmentFile } from './segment-file.js';
 import { noCode, unknownCode } from './values.js';
@@ -60,6 +61,20 @@ export function writeFieldList(out: PartWriter, list: FieldList): void {
 /** @throws SegmentUnreadable */
 export const fieldListOf = (file: SegmentFile, { parts }: RowGroup): FieldList =>
   file.decoded(parts.fields, 8, readFieldList);
+
+/** Returns the parts of a field's columns, in the groups whose lists need no request. */
+export function columnsNamed(file: SegmentFile, kind: FieldKind, name: string): Part[] {
+  try {
+    return file.directory.groups
+      .filter(({ parts }) => file.has(parts.fields))
+      .map((group) => fieldListOf(file, group)[kind].get(name))
+      .filter((column) => typeof column === 'object');
+  } catch (error) {
+    // A damaged list must fail only the searches that need its group.
+    if (error instanceof SegmentUnreadable) return [];
+    throw error;
+  }
+}
 
 /** @throws SegmentUnreadable */
 export function readFieldList(input: PartReader): FieldList {

@@ -4,7 +4,14 @@ import type { Labels } from '../common/records.js';
 import { TrigramSet, trigramSetBytes } from '../filter/trigram-set.js';
 import { readLabels } from '../records/fields.js';
 import { groupRowsMax, nanosPerMs, type Block, type GroupPart, type RowGroup } from './directory.js';
-import { fieldListOf, listsAttribute, otherFields, type FieldKind, type FieldList } from './field-list.js';
+import {
+  columnsNamed,
+  fieldListOf,
+  listsAttribute,
+  otherFields,
+  type FieldKind,
+  type FieldList,
+} from './field-list.js';
 import { readOutline, type Outline } from './outline.js';
 import { PartReader, unreadable, type Part } from './part.js';
 import type { RowView } from './row-view.js';
@@ -123,6 +130,7 @@ export class GroupReader {
     const listed = columns.get(columns.has(name) ? name : otherFields);
     if (typeof listed !== 'object') return listed;
     if (listed.length > this.columnBytesMax && kind !== 'attributes') return undefined;
+    if (!this.#file.has(listed)) this.#file.fetchTogether(columnsNamed(this.#file, kind, name));
     return this.#values.get(listed) ?? this.#readValues(listed, this.#file.read(listed));
   }
 

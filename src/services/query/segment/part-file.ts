@@ -38,6 +38,10 @@ export class PartFile {
     this.directoryPart = { offset: bytes.size - trailerBytes - length, length, size: length, crc };
   }
 
+  get size(): number {
+    return this.#bytes.size;
+  }
+
   /**
    * Announces that these parts are about to be read, so that they are fetched together if the file is in the
    * repository.

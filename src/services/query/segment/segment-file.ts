@@ -2,10 +2,12 @@
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { ByteRange } from '../../../lib/base/ports/segment-codec.js';
 import { ProtobufError } from '../../../lib/base/protobuf.js';
 import type { SearchSegment } from '../common/segments.js';
 import { readDirectory, requireName, type Directory } from './directory.js';
-import type { FetchedBytes } from './fetched-bytes.js';
+import { FetchedBytes } from './fetched-bytes.js';
+import { clusterOf, endOf, sourcesRangeOf } from './overview.js';
 import { cacheBytesMax, cachedPart, forgetPartsOf } from './part-cache.js';
 import { PartFile, type FileBytes } from './part-file.js';
 import { unreadable, type Part, type PartReader } from './part.js';
@@ -41,7 +43,7 @@ export function withSegmentFile<Result>(
 ): Result {
   try {
     if (fetched === undefined) return withFileBytes(segment.path, (bytes) => use(new SegmentFile(bytes, segment)));
-    fetched.requireEnd(segment);
+    fetched.require([endOf(fetched.size, segment)]);
     return use(new SegmentFile(fetched, segment));
   } catch (error) {
     // Labels and attributes are kept as a batch has them, and are read by the same code.
@@ -58,6 +60,8 @@ export class SegmentFile extends PartFile {
   readonly #path: string;
   /** The parts of a file in the repository are not cached, so that all workers ask for the same ranges. */
   readonly isLocal: boolean;
+  readonly #fetched: FetchedBytes | undefined;
+  readonly #sourcesRange: ByteRange | undefined;
   /** These parts stay while the file is open, whether or not the cache has room for them. */
   readonly #decoded = new Map<Part, unknown>();
 
@@ -66,7 +70,8 @@ export class SegmentFile extends PartFile {
     super(bytes);
     this.#path = segment.path;
     if (segment.shared !== undefined) noteDerived(segment.path);
-    this.isLocal = bytes.require === undefined;
+    this.#fetched = bytes instanceof FetchedBytes ? bytes : undefined;
+    this.isLocal = this.#fetched === undefined;
     const { directoryPart: part } = this;
     this.directory = cachedDirectory(segment.path, part.crc, () => readDirectory(this.read(part)));
     requireName(this.directory, segment.path);
@@ -77,6 +82,23 @@ export class SegmentFile extends PartFile {
     const expected = shared === undefined ? segment : { fromSeq: 0, toSeq: shared.records };
     if (fromSeq !== expected.fromSeq || toSeq !== expected.toSeq || hasText !== segment.hasText)
       throw unreadable('it is another segment');
+    this.#sourcesRange = this.#fetched && sourcesRangeOf(this.directory);
+    this.#fetched?.addCluster(this.#sourcesRange);
+  }
+
+  /** Whether the file is in the repository, and the runs and the lists of fields of all its groups have been fetched. */
+  get hasFetchedRuns(): boolean {
+    return this.#sourcesRange !== undefined && this.has(this.#sourcesRange);
+  }
+
+  /** Whether the range can be read without a request to the repository. */
+  has(range: ByteRange): boolean {
+    return this.#fetched?.has(range) ?? true;
+  }
+
+  /** Announces that a search which needs one of these neighbouring parts is likely to need the others. */
+  fetchTogether(parts: readonly Part[]): void {
+    this.#fetched?.addCluster(clusterOf(parts));
   }
 
   /**

@@ -168,6 +168,27 @@ test('nothing stays of an earlier run, of a replica that stops, or of what nobod
   await expect.poll(() => bench.names, patience).toEqual([]);
 });
 
+test('what is kept of evicted files stays within the bound, while their segments are live, and until a purge', async () => {
+  const bench = await ColdBench.open({ cacheBytes: 4 * block });
+  const segments = upTo(7).map((id) => bench.put(id, 20 * block));
+  const live = new Set(upTo(6));
+  for (const segment of segments) {
+    const bytes = bench.objects.get(segment.id)!.subarray(19 * block);
+    await bench.cold.keep(segment, { offset: 19 * block, bytes }, () => live.has(segment.id));
+    expect(bench.bytesOnDisk).toBeLessThanOrEqual(4 * block);
+  }
+  const keptIds = (): number[] => bench.names.map((name) => parseInt(name)).sort();
+  expect(keptIds()).toEqual([2, 3, 4, 5]);
+  live.delete(2);
+  await bench.clock.advance(7 * 3_600_000);
+  await expect.poll(keptIds, patience).toEqual([3, 4, 5]);
+  await expect.poll(() => bench.cache.purge((_, id) => id !== 3), patience).toBe(true);
+  expect(keptIds()).toEqual([4, 5]);
+  expect(await bench.read(segments[4]!, 19 * block + 5, 100, true)).toBe(0);
+  await writeFile(`${bench.directory}/${bench.names.sort()[1]}`, '');
+  expect(await bench.read(segments[5]!, 19 * block + 5, 100, true)).toBe(1);
+});
+
 test('a purge is done only when a power loss cannot bring back a file', async () => {
   const parent = await temporaryDirectory();
   const bench = await ColdBench.open({ cacheBytes: 8 * block }, parent);

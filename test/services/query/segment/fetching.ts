@@ -1,6 +1,6 @@
 /** Searches a segment as if only the repository had it. */
 import { readFileSync } from 'node:fs';
-import { joinLimits } from '../../../../src/core/partition/segments/cold/cold-reads.js';
+import { joinLimitsOf } from '../../../../src/core/partition/segments/cold/cold-reads.js';
 import { joinRanges } from '../../../../src/core/partition/segments/cold/joined-ranges.js';
 import { withRanges, type ByteRange, type FetchedRange } from '../../../../src/lib/base/ports/segment-codec.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
@@ -21,7 +21,7 @@ export function roundsOf(segment: SearchSegment, search: ShardSearch): ByteRange
     else if (output.type !== 'missing') throw new Error(`the segment is ${output.type}`);
     if (output.type === 'searched' && blocks === undefined) return rounds;
     const missing = output.missing?.ranges ?? [];
-    if (missing.length > 0) rounds.push(joinRanges(missing, joinLimits));
+    if (missing.length > 0) rounds.push(joinRanges(missing, joinLimitsOf(bytes.length)));
     const contents = missing.map(({ offset, length }) => bytes.subarray(offset, offset + length));
     ranges = withRanges(ranges, missing, contents);
   }

@@ -1,13 +1,13 @@
 /**
- * A node's cache of segments in the repository. Each entry holds the response to one request. An entry stays in memory
- * until its file is written, so no reader waits for the disk or for an eviction. An entry that gets no disk space stays
- * in memory until the memory is needed.
+ * A node's cache of segments in the repository. Each entry holds the response to one request, or a range of an evicted file.
+ * An entry stays in memory until its file is written, so no reader waits for the disk or for an eviction. An entry that
+ * gets no disk space stays in memory until the memory is needed.
  */
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import type { Timer } from '../../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../../lib/base/ports/environment.js';
 import type { Counter, Gauge } from '../../../../lib/base/ports/metrics.js';
-import type { ByteRange } from '../../../../lib/base/ports/segment-codec.js';
+import type { ByteRange, FetchedRange } from '../../../../lib/base/ports/segment-codec.js';
 import type { DiskSpace } from '../../../disk-space/disk-space.js';
 import { CacheFiles, diskBytesOf } from './cache-files.js';
 import { ColdBudget } from './cold-budget.js';
@@ -105,6 +105,10 @@ export class ColdCache {
     void this.#files.clear();
   }
 
+  get usesDisk(): boolean {
+    return this.#options.cacheBytes > 0;
+  }
+
   /** Whether a download of this size would begin at once. */
   hasCapacityFor(length: number): boolean {
     let used = this.#memory.used;
@@ -128,14 +132,22 @@ export class ColdCache {
    * @param key the segment's `<id>-<hash>-<partition>`, which is the prefix of its file names
    */
   fetch(key: string, range: ByteRange, kind: ColdEntryKind, send: () => Promise<Uint8Array>): ColdLease {
-    const name = `${key}.${(this.#count += 1)}`;
-    const entry = new ColdEntry({ key, name, ...range, diskBytes: diskBytesOf(range.length), kind });
-    entry.usedMs = this.#clock.monotonicMs();
-    this.#entries.add(entry);
-    this.#planSweep();
+    const entry = this.#add(key, range, kind);
     entry.bytes = this.#download(entry, send);
     entry.bytes.catch(() => this.drop(entry));
     return this.lease(entry);
+  }
+
+  /** Adds a part of an index that needs no download, unless memory is short. It is evicted like any other entry. */
+  async put(key: string, { offset, bytes }: FetchedRange, isWanted: () => boolean): Promise<void> {
+    const range = { offset, length: bytes.length };
+    const releaseMemory = this.find(key, range) === undefined ? this.#memory.tryAcquire(range.length) : undefined;
+    if (releaseMemory === undefined) return;
+    const entry = this.#add(key, range, 'index');
+    entry.isWanted = isWanted;
+    entry.bytes = Promise.resolve(bytes);
+    this.#reserve(entry);
+    await this.#keep(entry, bytes, releaseMemory);
   }
 
   lease(entry: ColdEntry): ColdLease {
@@ -200,6 +212,15 @@ export class ColdCache {
     this.#sweep?.cancel();
     this.dropWhere(() => true);
     await this.#files.clear();
+  }
+
+  #add(key: string, range: ByteRange, kind: ColdEntryKind): ColdEntry {
+    const name = `${key}.${(this.#count += 1)}`;
+    const entry = new ColdEntry({ key, name, ...range, diskBytes: diskBytesOf(range.length), kind });
+    entry.usedMs = this.#clock.monotonicMs();
+    this.#entries.add(entry);
+    this.#planSweep();
+    return entry;
   }
 
   async #download(entry: ColdEntry, send: () => Promise<Uint8Array>): Promise<Uint8Array> {
@@ -275,7 +296,7 @@ export class ColdCache {
     this.#size.set(this.#takenBytes);
   }
 
-  /** A node that has read nothing has no timer. */
+  /** An empty cache has no timer. */
   #planSweep(): void {
     if (this.#sweep !== undefined || this.#isStopped) return;
     this.#sweep = this.#clock.setTimer(sweepMs, () => void this.#sweepNow());
@@ -283,10 +304,11 @@ export class ColdCache {
 
   async #sweepNow(): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    this.dropWhere(
-      ({ leases, usedMs, hasSpace }) =>
-        leases === 0 && nowMs - usedMs >= (hasSpace ? idleMsMax.onDisk : idleMsMax.inMemory),
-    );
+    const hasExpired = ({ usedMs, hasSpace, isWanted }: ColdEntry): boolean => {
+      if (!hasSpace) return nowMs - usedMs >= idleMsMax.inMemory;
+      return isWanted === undefined ? nowMs - usedMs >= idleMsMax.onDisk : !isWanted();
+    };
+    this.dropWhere((entry) => entry.leases === 0 && hasExpired(entry));
     const gone = await this.#files.check(
       (name) => this.#entries.named(name)?.hasSpace === true || this.#lingering.has(name),
     );

@@ -18,6 +18,8 @@ export class ColdEntry implements ByteRange {
   queued: AbortController | undefined;
   /** Whether the entry uses or has reserved disk space. */
   hasSpace = false;
+  /** An entry with this function does not expire on the disk while it returns true. */
+  isWanted: (() => boolean) | undefined;
   isReused = false;
   leases = 0;
   usedMs = 0;

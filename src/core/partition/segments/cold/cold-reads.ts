@@ -7,15 +7,20 @@ import type {
   ColdReadOptions,
   ColdSegments,
   ColdUsage,
+  FetchedRange,
   PlacedSegment,
   SegmentSource,
 } from '../../../../lib/base/ports/segment-codec.js';
 import type { RemoteSegments } from '../remote-segments.js';
 import type { ColdCache, ColdLease } from './cold-cache.js';
-import { joinRanges } from './joined-ranges.js';
+import { joinRanges, type JoinLimits } from './joined-ranges.js';
 import type { ColdEntry, ColdEntryKind } from './cold-entries.js';
 
-export const joinLimits = { gapBytes: 16 * 2 ** 10, requestBytes: 4 * 2 ** 20 };
+/** The parts of a smaller file are smaller, so the gap that a request may span follows its size. */
+export const joinLimitsOf = (fileBytes: number): JoinLimits => ({
+  gapBytes: Math.max(16 * 2 ** 10, Math.min(64 * 2 ** 10, fileBytes / 64)),
+  requestBytes: 4 * 2 ** 20,
+});
 /** One call has at most this many concurrent requests, so that permits remain for other calls. */
 const width = 16;
 const repairedMax = 256;
@@ -65,13 +70,19 @@ export class ColdReads implements ColdSegments {
       if (!bySource.has(entry)) bySource.set(entry, []);
       bySource.get(entry)?.push({ offset, length, place });
     });
-    const reads = [...bySource.values()].flatMap((members) => joinRanges(members, joinLimits));
+    const reads = [...bySource.values()].flatMap((members) => joinRanges(members, joinLimitsOf(segment.fileBytes)));
     await inParallel(reads, { width, signal: options.signal }, async ({ members, ...range }, signal) => {
       const bytes = await this.#range(segment, range, { ...options, signal });
       for (const { offset, length, place } of members)
         results[place] = bytes.subarray(offset - range.offset, offset - range.offset + length);
     });
     return results;
+  }
+
+  /** Caches a range of a file that is being evicted, for as long as the segment is live and the cache has room. */
+  async keep(segment: PlacedSegment, range: FetchedRange, isLive: () => boolean): Promise<void> {
+    // No wait lies between this check and the new entry, so the purge of an erasure cannot miss the entry.
+    if (!this.signal.aborted && isLive()) await this.#cache.put(this.#keyOf(segment), range, isLive);
   }
 
   reserve(bytes: number, signal: AbortSignal): Promise<() => void> {
