@@ -143,11 +143,7 @@ test('an object that is removed or damaged is an error or a gap that names its s
 });
 
 test('a node keeps the directory and the summary of a file that it evicts', async () => {
-  const { node } = await startTiered(
-    '--sealing-segment-batches=1',
-    '--query-block-bytes=256KiB',
-    '--disk-low-water-mark-bytes=0',
-  );
+  const { node } = await startTiered('--sealing-segment-batches=1', '--disk-low-water-mark-bytes=0');
   const client = clientOf(node);
   await client.topics.create('web');
   const random = new SeededRandom(1);
