@@ -1,9 +1,10 @@
 /**
- * Gathers concurrent writes into groups. A write is sent at once if no other is in progress. The writes that arrive
- * meanwhile form the next group, so groups grow with the load, and an idle node adds no delay.
+ * Gathers concurrent writes to a topic into groups. The writes that arrive while a group is in progress form the next
+ * one, so groups grow with the load. A group then leaves at a tick of the node's clock, which an idle node gives at once.
  */
 import { withAnySignal } from '../../lib/async/abort.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
+import { GroupClock } from './group-clock.js';
 import { WriteGroup, type WriteGroupParts } from './write-group.js';
 import type { Timer } from '../../lib/base/ports/clock.js';
 import type { Write } from './write.js';
@@ -17,17 +18,8 @@ export interface QueuesParts extends Omit<WriteGroupParts, 'growth' | 'sendAgain
 interface Queue {
   readonly writes: Write[];
   bytes: number;
-  /**
-   * `open` counts the unsettled writes, including those in progress. `openMax` is its peak since the last group was
-   * sent.
-   */
-  open: number;
-  openMax: number;
-  /** The queue stops waiting for more writes once it has this many. */
-  expected: number;
-  wake: (() => void) | undefined;
-  /** Starts the timer of the current wait. It is put off until a write arrives, which in a quiet topic none does. */
-  startTimer: (() => void) | undefined;
+  /** The queue waits for its previous group, and calls this function when a write arrives. */
+  onAdded: (() => void) | undefined;
 }
 
 /** Bodies of this total size usually fit into one batch. A larger body gains nothing from grouping. */
@@ -35,17 +27,17 @@ const groupBytes = 2 ** 20;
 const groupWritesMax = 1024;
 /** The longest that a group waits for the one before it, which an election in one of its shards may hold up. */
 const gatherMsMax = 50;
-/**
- * An append costs about as much as ten small requests. So while several senders are active, groups are sent at this
- * interval, unless all senders are waiting.
- */
-const groupEveryMs = 20;
+/** A group with this many bytes for each shard gains too little from company to wait for the clock. */
+const worthwhileAppendBytes = 2 ** 17;
 
-const isReady = ({ writes, bytes, expected }: Queue): boolean => bytes >= groupBytes || writes.length >= expected;
+const isFull = ({ writes, bytes }: Queue): boolean => bytes >= groupBytes || writes.length >= groupWritesMax;
+const isWorthSending = (queue: Queue): boolean =>
+  isFull(queue) || queue.bytes >= worthwhileAppendBytes * (queue.writes[0]?.routing.shardCount ?? 1);
 
 export class WriteQueues {
   readonly #parts: WriteGroupParts;
   readonly #workerPermits: Semaphore;
+  readonly #groupClock: GroupClock;
   readonly #queues = new Map<string, Queue>();
 
   constructor(parts: QueuesParts) {
@@ -57,7 +49,9 @@ export class WriteQueues {
       sendAgain: (writes) => void this.#send(writes),
     };
     this.#workerPermits = new Semaphore(parts.workerThreads);
-    parts.stop.addEventListener('abort', () => this.#queues.forEach((queue) => queue.wake?.()));
+    this.#groupClock = new GroupClock(parts.environment.clock);
+    // A queue that waits for its previous group goes on by itself, because the stop ends that group.
+    parts.stop.addEventListener('abort', () => this.#groupClock.tick());
   }
 
   add(write: Write): void {
@@ -68,46 +62,34 @@ export class WriteQueues {
     // the append.
     const key = `${topic} ${write.topicEpoch ?? 0} ${routing.shardCount} ${routing.hasLabelCodec} ${write.plan?.id ?? 0} ${write.isKeyed === true} ${write.holder ? write.format.name : ''} ${context.authorization ?? ''}`;
     const known = this.#queues.get(key);
-    const queue = known ?? {
-      writes: [],
-      bytes: 0,
-      open: 0,
-      openMax: 0,
-      expected: groupWritesMax,
-      wake: undefined,
-      startTimer: undefined,
-    };
+    const queue = known ?? { writes: [], bytes: 0, onAdded: undefined };
     queue.writes.push(write);
     queue.bytes += body.bytes.length;
-    queue.open += 1;
-    queue.openMax = Math.max(queue.openMax, queue.open);
-    write.onSettled = () => (queue.open -= 1);
+    this.#groupClock.onQueued(write);
+    write.onSettled = () => this.#groupClock.onSettled(write);
     write.onLeft = () => {
       queue.writes.splice(queue.writes.indexOf(write), 1);
       queue.bytes -= body.bytes.length;
       write.reject(context.signal?.reason);
     };
     if (known === undefined) void this.#serve(key, queue);
-    else if (isReady(queue)) queue.wake?.();
-    else queue.startTimer?.();
+    else if (queue.onAdded !== undefined) queue.onAdded();
+    else if (isWorthSending(queue)) this.#groupClock.tick();
+    this.#groupClock.tickIfAllQueued();
   }
 
   async #serve(key: string, queue: Queue): Promise<void> {
     const { stop } = this.#parts;
-    const { clock } = this.#parts.environment;
     this.#queues.set(key, queue);
     try {
       while (queue.writes.length > 0) {
+        if (isWorthSending(queue) || stop.aborted || this.#groupClock.isDue) this.#groupClock.tick();
+        else await this.#groupClock.nextTick();
         stop.throwIfAborted();
         const releasePermit = this.#workerPermits.tryAcquire(1) ?? (await this.#workerPermits.acquire(1, stop));
-        const sentMs = clock.monotonicMs();
-        const ended = new WriteGroup(this.#parts, takeGroup(queue)).run(releasePermit);
-        queue.openMax = queue.open;
-        queue.expected = groupWritesMax;
-        await this.#wait(queue, sentMs + gatherMsMax, ended);
-        // A lone sender never waits, because no other writes are expected.
-        queue.expected = Math.min(groupWritesMax, queue.openMax);
-        if (queue.expected > 1) await this.#wait(queue, sentMs + groupEveryMs);
+        const writes = takeGroup(queue);
+        this.#groupClock.onSent(writes);
+        await this.#gather(queue, new WriteGroup(this.#parts, writes), releasePermit);
       }
     } catch (error) {
       for (const write of queue.writes) write.reject(error);
@@ -116,26 +98,27 @@ export class WriteQueues {
     }
   }
 
-  /** Waits until the queue is ready, the time has come, or `ended` resolves. */
-  #wait(queue: Queue, untilMs: number, ended?: Promise<void>): Promise<void> | undefined {
-    if (isReady(queue) || this.#parts.stop.aborted) return undefined;
+  /** Runs the group, and resolves when it has ended, or when the next one cannot wait for it any longer. */
+  #gather(queue: Queue, group: WriteGroup, releasePermit: () => void): Promise<void> {
     const { clock } = this.#parts.environment;
+    const untilMs = clock.monotonicMs() + gatherMsMax;
+    const ended = group.run(releasePermit);
     return new Promise((resolve) => {
       let timer: Timer | undefined;
-      const wake = (): void => {
-        if (queue.wake === wake) queue.startTimer = undefined;
+      const finish = (): void => {
+        if (queue.onAdded === onAdded) queue.onAdded = undefined;
         timer?.cancel();
         resolve();
       };
-      queue.wake = wake;
-      queue.startTimer = () => {
-        queue.startTimer = undefined;
+      // The timer is put off until a write arrives, which in a quiet topic none does.
+      const onAdded = (): void => {
         const leftMs = untilMs - clock.monotonicMs();
-        if (leftMs > 0) timer = clock.setTimer(leftMs, wake);
-        else wake();
+        if (leftMs <= 0 || isFull(queue)) finish();
+        else timer ??= clock.setTimer(leftMs, finish);
       };
-      void ended?.then(wake);
-      if (ended === undefined || queue.writes.length > 0) queue.startTimer();
+      queue.onAdded = onAdded;
+      void ended.then(finish);
+      if (queue.writes.length > 0) onAdded();
     });
   }
 

@@ -122,6 +122,65 @@ describe('gathering', () => {
     expect(texts()).toEqual(['a0', 'b0 c0 a1', 'b1 c1 a2', 'b2 c2 a3']);
   });
 
+  test('a single sender never waits, whichever topics it takes in turn', async () => {
+    const { write, texts } = world();
+    for (const word of ['a', 'b', 'c', 'd']) await write(word, { topic: word });
+    expect(texts()).toEqual(['a', 'b', 'c', 'd']);
+  });
+
+  test('senders of different topics leave together, at most 20 ms after the last groups', async () => {
+    const { write, texts, clock } = world();
+    const writeAll = (words: string[]) => Promise.all(words.map((word) => write(word, { topic: word })));
+    const first = writeAll(['a', 'b', 'c', 'd']);
+    await turns();
+    await clock.advance(19);
+    await turns();
+    expect(texts()).toEqual(['a']);
+    await clock.advance(1);
+    await first;
+
+    const second = writeAll(['e', 'f']);
+    await turns();
+    expect(texts()).toEqual([...'abcd']);
+    // Three senders were active, so the third write ends the wait.
+    await Promise.all([second, writeAll(['g'])]);
+    expect(texts().sort()).toEqual([...'abcdefg']);
+  });
+
+  test('the last of several senders waits once, and then no more', async () => {
+    const { write, behindOne, texts, clock } = world();
+    await behindOne(() => Promise.all([write('a'), write('b')]));
+    const once = write('c');
+    await turns();
+    await clock.advance(20);
+    await once;
+    for (const word of ['d', 'e']) await write(word);
+    expect(texts()).toEqual(['a b', 'c', 'd', 'e']);
+  });
+
+  test('a topic without a leader makes the sender of another wait only once', async () => {
+    const { write, leader, texts, clock } = world();
+    leader.admit = ({ stream }) => (stream === 'stalled' ? new Promise(() => {}) : undefined);
+    void write('s', { topic: 'stalled' });
+    const once = write('a');
+    await turns();
+    await clock.advance(20);
+    await once;
+    for (const word of ['b', 'c']) await write(word);
+    expect(texts()).toEqual(['a', 'b', 'c']);
+  });
+
+  test('a large request does not wait for other senders, and takes theirs along', async () => {
+    const { write, behindOne, texts } = world();
+    await behindOne(() => Promise.all(['a', 'b', 'c'].map((word) => write(word))));
+    const large = Array.from({ length: 200 }, () => 'x'.repeat(1000)).join(' ');
+    const small = write('small', { topic: 'u' });
+    await turns();
+    expect(texts()).toEqual(['a b c']);
+    await Promise.all([small, write(large)]);
+    expect(texts().sort()).toEqual(['a b c', 'small', large]);
+  });
+
   test('each keeps its own answer and metrics, and equal labels are written once', async () => {
     const { write, behindOne, stored, tasks, texts, metrics } = world();
     const bodies = ['a1 b1', 'a2 unreadable', 'a3! a4', 'b2? a5', 'c!'];
@@ -218,9 +277,10 @@ describe('decoding on the main thread', () => {
   });
 
   test('slow bodies go to a worker until the thread has had time for other work', async () => {
-    const { write, behindOne, time, tasks } = inlineWorld();
+    const { write, behindOne, time, tasks, clock } = inlineWorld();
     const format: Format = { name: 'words', decode: () => void (time.nowMs += 60) };
     await behindOne(() => Promise.all([1, 2, 3, 4].map(() => write('a', { format }))));
+    await clock.advance(20);
     await write('b', { topic: 'u' });
     expect([time.nowMs, tasks]).toEqual([120, [4, 1]]);
     time.nowMs += 100;
