@@ -46,6 +46,10 @@ export class Servers {
     return this.#layout.endpoints;
   }
 
+  get metricsPorts(): readonly number[] {
+    return this.#layout.metricsPorts ?? [];
+  }
+
   get pids(): readonly number[] {
     return this.#children.map(({ pid }) => pid);
   }

@@ -33,6 +33,7 @@ interface Flags extends CommonFlags {
   readonly megabytes: number;
   readonly shards: readonly TopicKind[];
   readonly quota?: number;
+  readonly senders?: number;
   readonly scans: boolean;
   readonly serverFlag: readonly string[];
   readonly json?: string;
@@ -44,6 +45,7 @@ const flags = benchCommand('spread')
   .option('--megabytes <n>', 'the size of the text, whose first half is not measured', positiveArgument, 1000)
   .addOption(repeatable('--shards <kind>', 'the shards of the topic', Object.keys(flagsOfTopics)))
   .option('--quota <cores>', 'hold each node to this CPU, so that rates can be compared (needs root)', decimalArgument)
+  .option('--senders <n>', 'the connections that push at once; by default 2, and more with --quota', positiveArgument)
   .option('--no-scans', 'measure only ingest')
   .addOption(serverFlagOption)
   .addOption(profileOption)
@@ -79,7 +81,7 @@ function sharesOf(name: string, unit: string, byNode: readonly number[]): Figure
 async function measure(cluster: Cluster): Promise<Figures> {
   const load = new Load(cluster);
   const megabytes = flags.megabytes / 2;
-  const connections = flags.quota === undefined ? 2 : connectionsPerHeldNode * flags.nodes;
+  const connections = flags.senders ?? (flags.quota === undefined ? 2 : connectionsPerHeldNode * flags.nodes);
   const sendHalf = (): Promise<void> => load.send(megabytes * 1e6, connections);
   await cpuSecondsOf(cluster, sendHalf);
   let sendSeconds = 0;

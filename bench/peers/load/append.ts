@@ -2,6 +2,7 @@ import { latencies, type Figures } from '../../support/statistics.js';
 import type { PeerStream } from '../systems/system.js';
 import type { LoadContext } from './context.js';
 import { DiskWrites } from './disk.js';
+import { readReplication, replicationCosts } from './replication.js';
 import { Consumption, untilIdle } from './servers.js';
 
 /**
@@ -10,10 +11,11 @@ import { Consumption, untilIdle } from './servers.js';
  */
 export async function runAppend(context: LoadContext): Promise<Figures> {
   const { client, job } = context;
-  const { workload, sizes, pids } = job;
+  const { workload, sizes, pids, metricsPorts } = job;
   const streams = await client.openStreams(workload);
   const warmUp = await keepInFlight(context, streams, sizes.warmUpSeconds);
   await untilIdle(pids);
+  const replication = await readReplication(metricsPorts);
   const disk = new DiskWrites(job.dataDirectory);
   const consumption = new Consumption(pids);
   consumption.begin();
@@ -22,6 +24,7 @@ export async function runAppend(context: LoadContext): Promise<Figures> {
   const records = latenciesMs.length;
   const bytes = records * workload.recordBytes;
   const taken = consumption.end(bytes);
+  const linkCosts = replicationCosts(replication, await readReplication(metricsPorts), bytes);
   await checkStored(context, warmUp.latenciesMs.length + records);
   const seconds = loadSeconds + catchUpSeconds;
   return {
@@ -31,6 +34,7 @@ export async function runAppend(context: LoadContext): Promise<Figures> {
     catchUpSeconds,
     ...latencies(latenciesMs),
     ...taken,
+    ...linkCosts,
     ...disk.perByte(bytes),
   };
 }

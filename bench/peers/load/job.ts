@@ -21,6 +21,8 @@ export interface Job {
   readonly endpoints: readonly string[];
   /** Of the three servers. */
   readonly pids: readonly number[];
+  /** Only Logboom's servers have these. */
+  readonly metricsPorts: readonly number[];
   readonly dataDirectory: string;
   readonly sizes: Sizes;
 }

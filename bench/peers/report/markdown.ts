@@ -58,6 +58,8 @@ const costs = [
   ['mainThreadShare', "main thread's share of that server"],
   ['clientCpuMsPerMb', 'CPU ms/MB, client'],
   ['diskBytesPerByte', 'disk bytes/byte'],
+  ['linkBytesPerByte', 'link bytes/byte'],
+  ['raftMessagesPerAppend', 'Raft messages/append'],
   ['serverMemoryMb', 'memory MB, servers'],
   ['filledMb', 'stored before, MB'],
 ] as const;

@@ -28,6 +28,8 @@ export interface ClusterLayout {
   readonly nodes: readonly NodeLayout[];
   /** `host:port` for clients, in the order of the nodes. */
   readonly endpoints: readonly string[];
+  /** Only Logboom's servers have these. */
+  readonly metricsPorts?: readonly number[];
 }
 
 export interface ClusterSettings {

@@ -45,6 +45,7 @@ function layOut({ directory, ports, partitions }: ClusterSettings): ClusterLayou
   const members = [0, 1, 2].map((node) => `${node + 1}@127.0.0.1:${at(node, 2)}`).join(',');
   return {
     endpoints: [0, 1, 2].map((node) => `127.0.0.1:${at(node, 0)}`),
+    metricsPorts: [0, 1, 2].map((node) => at(node, 1)),
     nodes: [0, 1, 2].map((node) => ({
       program: process.execPath,
       args: [
