@@ -1,6 +1,7 @@
 /** The client's ports for time, connections and compression. The simulator has its own implementations. */
 import { randomBytes } from 'node:crypto';
 import { timerMsMax } from '../../lib/async/deadlines.js';
+import { endTurn } from '../../lib/async/end-turn.js';
 import type { Clock, Timer } from '../../lib/base/ports/clock.js';
 import type { Compressor } from '../../lib/base/ports/compressor.js';
 import { makeGrpcClient, type MakeGrpcClient } from './channels.js';
@@ -55,7 +56,7 @@ export const nodePorts: ClientPorts = {
   clock: nodeClock,
   makeGrpcClient,
   makeCompressor: () => new ClientZstd(),
-  endTurn: (callback) => queueMicrotask(() => process.nextTick(callback)),
+  endTurn,
   // HTTP/2 writes its data before the immediates of the same turn of the event loop, and grpc-js may need one turn to
   // pass the data on.
   letSend: () => new Promise((resolve) => setImmediate(() => setImmediate(resolve))),

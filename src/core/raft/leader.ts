@@ -43,6 +43,8 @@ export class Leader {
    * this round or a later one. The value is undefined while the leader is not trying to quiesce.
    */
   #quietFromRound: number | undefined;
+  /** Entries were proposed since the last output, and have not been offered to the followers. */
+  #hasUnsent = false;
 
   constructor(state: RaftState, stepDown: () => void) {
     this.#state = state;
@@ -94,8 +96,16 @@ export class Leader {
     const lastLsn = state.log.lastLsn;
     state.ownAppends.add(lastLsn);
     state.uncommitted.add(lastLsn, bytes);
-    this.#replication.broadcastAppend();
+    if (state.options.acknowledgeEachAppend === true) this.#replication.broadcastAppend();
+    else this.#hasUnsent = true;
     return { ok: true, term: state.term, firstLsn, lastLsn };
+  }
+
+  /** Sends all proposals since the last output together, so that a follower gets one append and sends one response. */
+  sendProposed(): void {
+    if (!this.#hasUnsent) return;
+    this.#hasUnsent = false;
+    this.#replication.broadcastAllAppends();
   }
 
   #proposalRefused(): RefusalReason | undefined {

@@ -205,6 +205,7 @@ export class RaftCore {
   takeOutput(): RaftOutput | undefined {
     if (!this.hasOutput) return undefined;
     const state = this.#state;
+    if (state.role === 'leader') this.#protocol.leader.sendProposed();
     const persist = this.#takePersist();
     const output: RaftOutput = {
       messages: state.outbox.takeMessages(),
@@ -435,8 +436,8 @@ export class RaftCore {
   // ---- Requests ----------------------------------------------------------------------------------------------------
 
   /**
-   * Appends entries, in order and together, to the group's log: one message to each follower and one sync for all of
-   * them. Only a leader appends. The caller must not modify `datas` afterwards.
+   * Appends entries, in order and together, to the group's log. All proposals before the next output share their
+   * messages and their sync. Only a leader appends. The caller must not modify `datas` afterwards.
    */
   propose(datas: readonly Uint8Array[], kind: EntryKind = EntryKind.normal): ProposeResult {
     assert(datas.length > 0, () => 'nothing to propose');

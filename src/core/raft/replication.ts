@@ -46,6 +46,11 @@ export class Replication {
     for (const replica of this.#tracker.progress.keys()) if (replica !== this.#id) this.sendAppend(replica, false);
   }
 
+  /** Sends every follower as many messages as flow control allows. */
+  broadcastAllAppends(): void {
+    for (const replica of this.#tracker.progress.keys()) if (replica !== this.#id) this.sendAllAppends(replica);
+  }
+
   /** Sends as many messages as flow control allows. */
   sendAllAppends(to: ReplicaId): void {
     while (this.sendAppend(to, false));

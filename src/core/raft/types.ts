@@ -493,9 +493,9 @@ export interface RaftOptions {
   /** If true, configuration changes are not checked when they are proposed. Only tests set this. */
   readonly disableConfChangeValidation?: boolean;
   /**
-   * This option, off by default, serves to replay transcripts of etcd-io/raft. That library acknowledges each of a
-   * leader's appends separately, where this core needs one acknowledgement per sync. It also answers appends that carry
-   * only a commit LSN, where this core omits the redundant response.
+   * This option, off by default, serves to replay transcripts of etcd-io/raft. That library sends and acknowledges
+   * each of a leader's appends separately, where this core needs one message per output and one acknowledgement per
+   * sync. It also answers appends that carry only a commit LSN, where this core omits the redundant response.
    */
   readonly acknowledgeEachAppend?: boolean;
   /** Without these options, the group never quiesces. */

@@ -169,6 +169,22 @@ describe('proposals', () => {
     expect(output.persist?.entries).toHaveLength(3);
     expect(kinds(output.messages)).toEqual(['append>2', 'append>3']);
   });
+
+  it('between two outputs share a message too', () => {
+    const [leader] = ledGroup();
+    for (const length of [1, 2, 3]) leader.core.propose([bytes(length)]);
+    const { messages } = leader.take()!;
+    expect(messages).toMatchObject([2, 3].map((to) => ({ to, entries: [{ lsn: 2 }, { lsn: 3 }, { lsn: 4 }] })));
+  });
+
+  it('are not sent by a replica that has lost its leadership before its next output', () => {
+    const [leader, second] = ledGroup({ checkQuorum: false });
+    leader.core.propose([bytes(1)]);
+    second.core.campaign();
+    for (const message of second.settle()) if (message.to === 1) leader.core.step(message);
+    expect(leader.core.role).toBe('follower');
+    expect(leader.settle().filter(({ type }) => type === 'append')).toEqual([]);
+  });
 });
 
 describe('flow control', () => {
@@ -185,10 +201,10 @@ describe('flow control', () => {
 
   it('stops at the bytes in flight', () => {
     const [leader] = ledGroup({ limits: { inflightBytesMax: 10 } });
-    leader.core.propose([bytes(6)]);
-    leader.core.propose([bytes(6)]);
-    leader.core.propose([bytes(6)]);
-    const sent = leader.takeAll().flatMap((output) => output.messages.filter((message) => message.to === 2));
+    const sent = [1, 2, 3].flatMap(() => {
+      leader.core.propose([bytes(6)]);
+      return leader.takeAll().flatMap((output) => output.messages.filter((message) => message.to === 2));
+    });
     expect(sent).toHaveLength(2);
     expect(leader.core.status().progress.find((progress) => progress.replica === 2)?.inflightFull).toBe(true);
   });
