@@ -18,7 +18,6 @@ const costs = [
   ['append-1k-text', 'diskBytesPerByte', '1 KiB appends: disk writes per byte'],
   ['append-4k-text', 'catchUpSeconds', '4 KiB appends: busy afterwards, s'],
   ['append-64k-random', 'diskBytesPerByte', '64 KiB appends: disk writes per byte'],
-  ['streams-1000', 'raftMessagesPerAppend', '1,000 streams: Raft messages for an append'],
   ['read-text', 'filledMb', 'MB read'],
   ['restart', 'filledMb', 'MB stored before the restart'],
 ] as const;
