@@ -11,6 +11,8 @@ interface Source {
 const month: Source = { heading: 'A month', own: 'Logboom', peer: 'VictoriaLogs' };
 const day: Source = { heading: 'An ordinary day', own: 'one topic', peer: 'VictoriaLogs' };
 const cluster: Source = { heading: 'Three nodes beside Kafka and JetStream', own: 'Logboom', peer: 'Kafka with sync' };
+/** Kafka builds no search index. */
+const unindexed: Source = { ...cluster, own: 'Logboom, index off' };
 
 const chosen: readonly (readonly [title: string, source: Source, rowStart: string, unit: string])[] = [
   ['CPU to store a month of logs, 10 GB', month, 'ingest', 's'],
@@ -22,6 +24,7 @@ const chosen: readonly (readonly [title: string, source: Source, rowStart: strin
   ['refresh a dashboard at that load', day, 'refresh', 'ms'],
   ['append records of 100 B', cluster, 'append 100 B, 512', 'records/s'],
   ['append records of 4 KiB', cluster, 'append 4 KiB', 'MB/s'],
+  ['the same with the search index off', unindexed, 'append 4 KiB', 'MB/s'],
   // Kafka's pause is 10 or 20 s by chance, with or without sync, so this names the column that has the shorter one.
   ['pause when the leader is killed', cluster, 'kill -9 of the leader', 'ms'],
 ];

@@ -14,9 +14,9 @@ const page = `
 | 10 counts | 1 | 1 |
 | 9 SQL statements | 1 | 1 |
 ## Three nodes beside Kafka and JetStream
-| workload | Logboom | Kafka | Kafka with sync |
+| workload | Logboom | Kafka | Kafka with sync | Logboom, index off |
 | append 100 B, 512 | 3,000 (2,000..4,000) | 9 | 1,500 |
-| append 4 KiB | 10 | 9 | 30 |
+| append 4 KiB | 10 | 9 | 30 | 20 |
 | kill -9 of the leader | 1 | 9 | 1 |
 `;
 
@@ -28,6 +28,7 @@ test('a higher cost and a lower rate are both called worse', () => {
   expect(readme).toContain('| 100 ms | 1,600 ms | 16× better |');
   expect(readme).toContain('| Kafka with sync | 3,000 records/s | 1,500 records/s | 2.0× better |');
   expect(readme).toContain('| 10 MB/s | 30 MB/s | 3.0× worse |');
+  expect(readme).toContain('| the same with the search index off | Kafka with sync | 20 MB/s | 30 MB/s | 1.5× worse |');
 });
 
 test('a loss and a win of the same factor get equal bars on opposite sides', () => {
