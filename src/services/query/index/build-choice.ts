@@ -3,7 +3,7 @@
  * two blocks of them is left to the sealer while it grows or its partition seals, unless it gets no segment for 30 intervals.
  * A record in a derived file is built again when it is sealed, which only searches repay. So a growing stream that nobody
  * searches waits longer: a small gap for every 30th pass, and a large one for its segment.
- * Small files of similar size are merged, and a file is written anew once most of it is no longer needed.
+ * Small files are merged when together they make a final one, and a file is written anew once most of it is no longer needed.
  */
 import { segmentWeightOf, type SearchSegment } from '../common/segments.js';
 
@@ -41,21 +41,12 @@ export const fileWeightMaxOf = (blockBytes: number, sealedBytes = Infinity): num
 export const finalWeightOf = (blockBytes: number, sealedBytes?: number): number =>
   fileWeightMaxOf(blockBytes, sealedBytes) / 4;
 
-/** Each tier's files are this many times as large as those of the next. A record is built once for each tier. */
-const tierFactor = 6;
-
-/** Returns the oldest files of a tier that together reach the tier above it, or none. */
+/** Returns the oldest small files that together make a final one, or none. */
 export function toBeMerged<File extends { readonly segment: SearchSegment }>(
   files: readonly File[],
   finalWeight: number,
 ): File[] {
-  let small = files.filter(({ segment }) => segment.weight < finalWeight);
-  for (let bound = finalWeight; small.length > 1; bound /= tierFactor) {
-    const tier = small.filter(({ segment }) => segment.weight >= bound / tierFactor);
-    let weight = 0;
-    const last = tier.findIndex(({ segment }) => (weight += segment.weight) >= bound);
-    if (last > 0) return tier.slice(0, last + 1);
-    small = small.filter((file) => !tier.includes(file));
-  }
-  return [];
+  const small = files.filter(({ segment }) => segment.weight < finalWeight);
+  let weight = 0;
+  return small.slice(0, 1 + small.findIndex(({ segment }) => (weight += segment.weight) >= finalWeight));
 }

@@ -14,6 +14,7 @@ import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environm
 import type { Workers } from '../../../../src/lib/platform/worker-pool.js';
 import { segmentWeightOf, type SearchSegment } from '../../../../src/services/query/common/segments.js';
 import { localShard } from '../../../../src/services/query/common/local-shard.js';
+import { finalWeightOf } from '../../../../src/services/query/index/build-choice.js';
 import { Indexer } from '../../../../src/services/query/index/indexer.js';
 import type { SegmentBuildRequest } from '../../../../src/services/query/index/build-messages.js';
 import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
@@ -267,20 +268,22 @@ describe('the indexer', () => {
     expect([896 * 2 ** 10, 16 * 2 ** 20].map(segmentWeightOf)).toEqual([28 * 2 ** 20, 32 * 2 ** 20]);
   });
 
-  it('keeps a slow stream in few files, and builds each record a few times at most', async () => {
+  it('merges the files of a slow stream as soon as they make a final one, and builds each record twice at most', async () => {
     const bench = new Bench(await temporaryDirectory());
     bench.blockBytes = 2048;
     bench.restart();
+    const finalWeight = finalWeightOf(bench.blockBytes);
     const built = new Map<string, SearchSegment>();
     for (let batch = 1; batch <= 200; batch += 1) {
       await bench.append('web', 1, 60);
       await bench.indexer.catchUp();
       const segments = await bench.segments('web');
-      expect([segments.at(-1)?.toSeq, segments.length < 18]).toEqual([2 * batch, true]);
+      const smallWeight = segments.reduce((sum, { weight }) => sum + (weight < finalWeight ? weight : 0), 0);
+      expect([segments.at(-1)?.toSeq, smallWeight < finalWeight]).toEqual([2 * batch, true]);
       for (const segment of segments) built.set(segment.path, segment);
     }
     await bench.settle();
-    expect(batchCounts([...built.values()]).reduce((a, b) => a + b)).toBeLessThan(4 * 200);
+    expect(batchCounts([...built.values()]).reduce((a, b) => a + b)).toBeLessThanOrEqual(2 * 200);
     expect(bench.files()).toHaveLength((await bench.segments('web')).length);
     expect(await bench.indexed('web')).toBe(400);
   });
