@@ -14,10 +14,17 @@ export const fixedLabels = (templates: LabelSet): LabelSet => filtered(templates
 export const onlyLabels = (labels: LabelSet, names: readonly string[]): LabelSet =>
   filtered(labels, (name) => names.includes(name));
 
+/** Returns what stands between each `{{` and its `}}`. */
+export const actionsOf = (text: string): string[] =>
+  text
+    .split('{{')
+    .slice(1)
+    .map((rest) => rest.split('}}')[0] ?? '');
+
 /** The names that the templates may look up in `$labels`, as `.name` or `"name"`. */
 export function templateLabelNames(templates: LabelSet): string[] {
-  const actions = Object.values(templates).flatMap((text) => text.split('{{').slice(1));
-  const names = actions.flatMap((action) => [...(action.split('}}')[0] ?? '').matchAll(/[."`]([a-zA-Z_]\w*)/g)]);
+  const actions = Object.values(templates).flatMap(actionsOf);
+  const names = actions.flatMap((action) => [...action.matchAll(/[."`]([a-zA-Z_]\w*)/g)]);
   return [...new Set(names.map(([, name = '']) => name))].filter((name) => name !== 'Labels' && name !== 'Value');
 }
 

@@ -163,10 +163,6 @@ export interface RuleResult {
   readonly skipped?: string | undefined;
 }
 
-export interface FoundSample extends AlertSample {
-  readonly labels: LabelSet;
-}
-
 /** A query fails unless all of its shards respond. */
 export interface AlertQueries {
   plan(exprs: readonly string[], signal: AbortSignal): Promise<(RuleAnalysis | { readonly problem: string })[]>;
@@ -199,5 +195,5 @@ export interface AlertQueries {
   ): Promise<RuleResult>;
   replay(request: ReplayRequest, queryCaller: QueryCaller): Promise<RuleReplay>;
   /** Returns the newest few hits of a log query, oldest first. */
-  samples(query: string, span: TimeSpan, queryCaller: QueryCaller): Promise<FoundSample[]>;
+  samples(query: string, span: TimeSpan, queryCaller: QueryCaller): Promise<AlertSample[]>;
 }

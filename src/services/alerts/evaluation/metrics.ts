@@ -1,29 +1,9 @@
 /** The metrics of alerts. They stay at 0 on a node that has never evaluated rules. */
-import {
-  latencyBoundsSeconds,
-  type Counter,
-  type Gauge,
-  type Histogram,
-  type Metrics,
-} from '../../../lib/base/ports/metrics.js';
+import { latencyBoundsSeconds, type Metrics } from '../../../lib/base/ports/metrics.js';
 
-export interface AlertMetrics {
-  readonly rules: Gauge;
-  readonly alerts: Gauge;
-  readonly waiting: Gauge;
-  readonly evaluations: Counter;
-  readonly evaluationSeconds: Histogram;
-  readonly delaySeconds: Histogram;
-  readonly notifications: Counter;
-  readonly missedRecords: Counter;
-  readonly dropped: Counter;
-  readonly series: Gauge;
-  readonly unsent: Gauge;
-  readonly samples: Counter;
-  readonly sendFailures: Counter;
-}
+export type AlertMetrics = Readonly<ReturnType<typeof alertMetrics>>;
 
-export function alertMetrics(metrics: Metrics): AlertMetrics {
+export function alertMetrics(metrics: Metrics) {
   return {
     rules: metrics.gauge(
       'logboom_alert_rules',

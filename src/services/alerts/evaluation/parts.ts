@@ -1,7 +1,7 @@
 /** The dependencies and helpers that the components of the engine share. */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { RecordIds } from '../../../server/api/index.js';
 import type { BackgroundJobs } from '../../../lib/async/background-jobs.js';
-import { LogboomError } from '../../../lib/base/errors.js';
 import { fourthFeatureLevel, sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { hasTemplates } from '../common/labels.js';
@@ -90,6 +90,16 @@ export function readableBy(parts: Pick<EngineParts, 'rightsOf'>, rule: Rule): (t
   throw new LogboomError('PERMISSION_DENIED', message, {
     facts: { token: rule.author, right: 'read', stream: denied },
   });
+}
+
+/** An author whose token is withdrawn or has expired may read nothing. */
+export function rightsOrNone(parts: Pick<EngineParts, 'rightsOf'>, { author }: Rule): (topic: string) => boolean {
+  try {
+    return parts.rightsOf(author);
+  } catch (error) {
+    if (isLogboomError(error)) return () => false;
+    throw error;
+  }
 }
 
 export const sameLabelsError = (): LogboomError =>

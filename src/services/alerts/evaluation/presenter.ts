@@ -4,7 +4,6 @@
  */
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
-import { isLogboomError } from '../../../lib/base/errors.js';
 import { plural } from '../../../lib/base/format.js';
 import type { Alert } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import { cutTexts, hasTemplates } from '../common/labels.js';
@@ -13,7 +12,7 @@ import type { LabelSet } from '../common/ports.js';
 import { withoutLogText } from '../common/problems.js';
 import { isActive, stateOf, type SamplePosition, type StoredAlert } from '../state/entries.js';
 import type { Rule } from '../state/rule.js';
-import { nowMsOf, type EngineParts } from './parts.js';
+import { nowMsOf, rightsOrNone, type EngineParts } from './parts.js';
 import { SampleTexts } from './sample-texts.js';
 import { linkOf, seriesLabels } from './samples.js';
 
@@ -102,13 +101,8 @@ export class Presenter {
 
   /** Returns the samples that the rule's author may still read. */
   #readable(rule: Rule, { samples = [] }: StoredAlert): readonly SamplePosition[] {
-    try {
-      const mayRead = this.#parts.rightsOf(rule.author);
-      return samples.filter(({ topic }) => mayRead(topic));
-    } catch (error) {
-      if (isLogboomError(error)) return [];
-      throw error;
-    }
+    const mayRead = rightsOrNone(this.#parts, rule);
+    return samples.filter(({ topic }) => mayRead(topic));
   }
 
   async #expand(all: readonly Valued[], signal: AbortSignal): Promise<void> {

@@ -1,8 +1,9 @@
 /** Finds sample records for an alert, and builds the console link to its records. */
 import { minuteMs } from '../../../lib/base/units.js';
+import { type AlertSample } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import { templateLabelNames, onlyLabels } from '../common/labels.js';
 import type { LabelSet } from '../common/ports.js';
-import type { AlertQueries, FoundSample, RuleLeaf, QueryCaller, TimeSpan } from '../common/queries.js';
+import type { AlertQueries, RuleLeaf, QueryCaller, TimeSpan } from '../common/queries.js';
 import type { StoredAlert } from '../state/entries.js';
 import type { Rule } from '../state/rule.js';
 
@@ -29,7 +30,7 @@ export async function findSamples(
   queries: AlertQueries,
   { rule, source, evaluated }: { readonly rule: Rule; readonly source: LabelSet; readonly evaluated: TimeSpan },
   queryCaller: QueryCaller,
-): Promise<{ readonly samples: readonly FoundSample[]; readonly leaf: number }> {
+): Promise<{ readonly samples: readonly AlertSample[]; readonly leaf: number }> {
   for (const [index, leaf] of rule.plan.leaves.slice(0, leavesMax).entries()) {
     const samples = await queries.samples(
       seriesQuery(rule, leaf, source),

@@ -1,9 +1,8 @@
 /** Warns of likely mistakes in valid rules. A rule that never fires looks like one that has nothing to report. */
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
-import { isLogboomError } from '../../../lib/base/errors.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
-import { hasTemplates, joinLabels } from '../common/labels.js';
+import { actionsOf, hasTemplates, joinLabels } from '../common/labels.js';
 import type { LabelSet } from '../common/ports.js';
 import type { QueryCaller, RuleAnalysis, RuleLeaf, TimeSpan } from '../common/queries.js';
 import { routingWarnings } from '../common/routing.js';
@@ -12,7 +11,7 @@ import { durationText } from '../rules/written.js';
 import type { AlertEntries } from '../state/entries.js';
 import { reaches, type Rule } from '../state/rule.js';
 import { topicsToList } from './log-rules.js';
-import { nowMsOf, type EngineParts, type TermParts } from './parts.js';
+import { nowMsOf, rightsOrNone, type EngineParts, type TermParts } from './parts.js';
 
 type Parts = Pick<EngineParts, 'queries' | 'environment' | 'destination' | 'receivers'>;
 
@@ -64,19 +63,10 @@ export class RuleWarnings {
     const all = [...rules.values()].map((rule) => ({
       rule,
       pitfalls: this.#pitfalls.get(rule) ?? [],
-      mayRead: this.#rightsOf(rule),
+      mayRead: rightsOrNone(this.#parts, rule),
     }));
     const warnings = await ruleWarnings(this.#parts, all, signal);
     this.#warnings = new Map(all.map(({ rule }, index) => [rule, warnings[index] ?? []]));
-  }
-
-  #rightsOf({ author }: Rule): WarnedRule['mayRead'] {
-    try {
-      return this.#parts.rightsOf(author);
-    } catch (error) {
-      if (isLogboomError(error)) return () => false;
-      throw error;
-    }
   }
 }
 
@@ -199,11 +189,6 @@ async function keptMsOf(parts: Parts, topic: string, signal: AbortSignal): Promi
 function labelsWithValue(labels: LabelSet): string[] {
   const printsValue = (action: string): boolean =>
     /(\$value|\.Value)\b/.test(action) && !/^[-\s]*(if|else)\b/.test(action);
-  const actionsOf = (text: string): string[] =>
-    text
-      .split('{{')
-      .slice(1)
-      .map((rest) => rest.split('}}')[0] ?? '');
   return Object.entries(labels).flatMap(([name, text]) => (actionsOf(text).some(printsValue) ? [name] : []));
 }
 

@@ -7,7 +7,7 @@ import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.j
 import type { CallContext } from '../../../server/api/index.js';
 import { bytesOfLabels, labelFingerprint, joinLabels, templateLabelNames } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
-import type { Firing, FoundSample, QueryCaller, RuleAnalysis, ReplayRequest } from '../common/queries.js';
+import type { Firing, QueryCaller, RuleAnalysis, ReplayRequest } from '../common/queries.js';
 import { expandLabels, nowMsOf, type EngineParts } from '../evaluation/parts.js';
 import { fitting, Presenter, type RuleAlert } from '../evaluation/presenter.js';
 import { findSamples } from '../evaluation/samples.js';
@@ -104,7 +104,7 @@ async function present(parts: EngineParts, test: Test, firings: readonly Firing[
   const { signal } = queryCaller;
   const isLog = rule.plan.kind === 'log';
   const timeOf = (stepAtMs: number): number => stepAtMs + (isLog ? 0 : rule.queryOffsetMs);
-  const found = new Map<Firing, { readonly samples: readonly FoundSample[]; readonly leaf: number }>();
+  const found = new Map<Firing, { readonly samples: readonly messages.AlertSample[]; readonly leaf: number }>();
   await ifInTime(parts.environment.clock, { ms: sampling.ms, signal }, (limited) =>
     inParallel(
       firings.slice(-sampling.firings).reverse(),

@@ -1,5 +1,6 @@
 /** Implements the engine's port for templates with the query pool. */
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
+import { hasTemplates } from '../common/labels.js';
 import type { RuleLanguage } from '../common/ports.js';
 import type * as tasks from './tasks.js';
 import type { TemplateGlobals } from './templates.js';
@@ -11,9 +12,8 @@ export function ruleLanguage(workers: Workers, globals: () => TemplateGlobals): 
   return {
     check: (groups, signal) => workers.run(checkRulesTask, groups, [], signal),
     async expand(templates, data, signal) {
-      const sources = [...Object.values(templates.labels), ...Object.values(templates.annotations)];
       // Plain texts need not wait behind queries.
-      if (data.length === 0 || !sources.some((source) => source.includes('{{')))
+      if (data.length === 0 || ![templates.labels, templates.annotations].some(hasTemplates))
         return data.map(() => ({ labels: templates.labels, annotations: templates.annotations }));
       return workers.run(expandTask, { templates, data, ...globals() }, [], signal);
     },

@@ -2,6 +2,7 @@
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
+import { type AlertSample } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import { QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { topicLabel } from '../../query/common/records.js';
 import { errorLabel, newSyntaxIn, formatQuery, lineFiltersIn } from '../../query/for-tasks.js';
@@ -10,7 +11,7 @@ import { namedByLogs, planTask } from '../../query/for-query-worker.js';
 import { cutText } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { TemplateData } from '../common/ports.js';
-import type { FoundSample, RuleLeaf, RuleAnalysis, RuleReplay, ReplayRequest } from '../common/queries.js';
+import type { RuleLeaf, RuleAnalysis, RuleReplay, ReplayRequest } from '../common/queries.js';
 import { matchBatches } from './match-task.js';
 import type { MatchInput, MatchOutput } from './pages.js';
 import { pitfallsOf } from './pitfalls.js';
@@ -137,21 +138,15 @@ export const replayRuleTask: Task<EncodedResponse & { readonly request: ReplayRe
     ),
 };
 
-export const readSamplesTask: Task<EncodedResponse, FoundSample[]> = {
+export const readSamplesTask: Task<EncodedResponse, AlertSample[]> = {
   name: 'read-rule-samples',
   run: (input) =>
     decoded(input)
       .flatMap(({ hits }) => hits)
       .reverse()
-      .map(({ topic, shard, seq, timeUnixNanos, line, labels, attributes, parsed }) => ({
+      .map(({ topic, shard, seq, timeUnixNanos, line }) => ({
         ...{ topic, shard, seq, timeUnixMs: msOf(BigInt(timeUnixNanos)) },
         line: cutText(line, alertLimits.sampleBytes),
-        labels: labelsOf(
-          [...labels, ...attributes, ...parsed].map(({ key, value }) => ({
-            key,
-            value: cutText(value, alertLimits.sampleBytes),
-          })),
-        ),
       })),
 };
 

@@ -3,34 +3,23 @@ import * as z from 'zod';
 import type { Api } from '../../../server/api/for-protocols.js';
 import type { HttpRoute } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';
+import { withApiNames } from './server/proto-names.js';
 
 const bodyBytesMax = 64 * 1024;
 
 const texts = z.array(z.string());
 const count = z.int().nonnegative().optional();
 
-const rights = z
-  .strictObject({
-    grants: z.array(z.strictObject({ streams: texts, rights: texts })).optional(),
-    cluster: texts.optional(),
-    agent_groups: texts.optional(),
-    rate_limit: count,
-    concurrent_queries: z.uint32().optional(),
-  })
-  .transform(
-    ({ agent_groups: agentGroups, rate_limit: rateLimit, concurrent_queries: concurrentQueries, ...same }) => ({
-      ...same,
-      agentGroups,
-      rateLimit,
-      concurrentQueries,
-    }),
-  );
+const rights = z.strictObject({
+  grants: z.array(z.strictObject({ streams: texts, rights: texts })).optional(),
+  cluster: texts.optional(),
+  agent_groups: texts.optional(),
+  rate_limit: count,
+  concurrent_queries: z.uint32().optional(),
+});
 
-const token = z
-  .strictObject({ name: z.string(), rights, expires_unix_ms: count })
-  .transform(({ expires_unix_ms: expiresUnixMs, ...same }) => ({ ...same, expiresUnixMs }));
-
-const role = z.strictObject({ name: z.string(), groups: texts, rights });
+const token = z.strictObject({ name: z.string(), rights, expires_unix_ms: count }).transform(withApiNames);
+const role = z.strictObject({ name: z.string(), groups: texts, rights }).transform(withApiNames);
 
 /** A name may have slashes, so it is a parameter and not a part of the path. */
 export function accessRoutes(api: Api): HttpRoute[] {

@@ -1,11 +1,10 @@
 /** `/v1/rules`, `/v1/alerts` and `/v1/silences`: the methods of AlertService, with the field names of proto/. */
 import * as z from 'zod';
-import type { Init } from '../../../lib/proto/codec.js';
-import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { Api } from '../../../server/api/for-protocols.js';
 import { isSet } from './records/read-query.js';
 import type { HttpRoute } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';
+import { withApiNames } from './server/proto-names.js';
 
 /** Parsing a body of this size takes a few milliseconds of the thread that runs consensus. */
 const bodyBytesMax = 1024 * 1024;
@@ -54,20 +53,6 @@ const silence = z.strictObject({
   duration_ms: z.int().min(0),
 });
 
-function groupOf(given: z.infer<typeof group>): Init<RuleGroup> {
-  const { interval_ms: intervalMs, query_offset_ms: queryOffsetMs, rules, ...same } = given;
-  return {
-    ...same,
-    intervalMs,
-    queryOffsetMs,
-    rules: rules.map(({ for_ms: forMs, keep_firing_for_ms: keepFiringForMs, ...rest }) => ({
-      ...rest,
-      forMs,
-      keepFiringForMs,
-    })),
-  };
-}
-
 /** Names may have slashes, so they are parameters and not parts of the path. */
 export function alertRoutes(api: Api): HttpRoute[] {
   return [
@@ -77,8 +62,7 @@ export function alertRoutes(api: Api): HttpRoute[] {
       return [200, await api.call('ListRuleGroups', { ...names, withoutAlerts }, context)];
     }),
     route('POST', '/v1/rules', [], async (exchange) => {
-      const { namespace, groups, replace, dry_run: dryRun } = await bodyOf(exchange, apply, bodyBytesMax);
-      const request = { namespace, groups: groups.map(groupOf), replace, dryRun };
+      const request = withApiNames(await bodyOf(exchange, apply, bodyBytesMax));
       return [200, await api.call('ApplyRuleGroups', request, exchange.context)];
     }),
     route('DELETE', '/v1/rules', ['namespace', 'group'], async ({ context }, query) => [
@@ -86,9 +70,7 @@ export function alertRoutes(api: Api): HttpRoute[] {
       await api.call('DeleteRuleGroups', { namespace: query.text('namespace'), group: query.text('group') }, context),
     ]),
     route('POST', '/v1/rules/test', [], async (exchange) => {
-      const body = await bodyOf(exchange, test, bodyBytesMax);
-      const { namespace, start_unix_ms: startUnixMs, end_unix_ms: endUnixMs } = body;
-      const request = { namespace, group: groupOf(body.group), startUnixMs, endUnixMs };
+      const request = withApiNames(await bodyOf(exchange, test, bodyBytesMax));
       return [200, await api.call('TestRule', request, exchange.context)];
     }),
     route('GET', '/v1/alerts', ['namespace', 'group', 'rule', 'fingerprint', 'with_lines'], async (exchange, query) => {
@@ -97,8 +79,8 @@ export function alertRoutes(api: Api): HttpRoute[] {
       return [200, await api.call('ListAlerts', request, exchange.context)];
     }),
     route('POST', '/v1/silences', [], async (exchange) => {
-      const { duration_ms: durationMs, ...subject } = await bodyOf(exchange, silence, bodyBytesMax);
-      return [200, await api.call('SilenceAlerts', { ...subject, durationMs }, exchange.context)];
+      const request = withApiNames(await bodyOf(exchange, silence, bodyBytesMax));
+      return [200, await api.call('SilenceAlerts', request, exchange.context)];
     }),
     route('DELETE', '/v1/silences', ['namespace', 'group', 'rule', 'fingerprint'], async ({ context }, query) => {
       const names = { namespace: query.text('namespace'), group: query.text('group'), rule: query.text('rule') };

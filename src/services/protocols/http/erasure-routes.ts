@@ -4,6 +4,7 @@ import type { ListenerParts } from '../common/listener.js';
 import { requestedTimeOf, timeParameters } from './search/time-range.js';
 import type { HttpRoute } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';
+import { withApiNames } from './server/proto-names.js';
 import { UrlParameters } from './server/query.js';
 
 /** The limit is high because a scope token names every shard. */
@@ -38,16 +39,8 @@ export function erasureRoutes({ api, environment }: ListenerParts): HttpRoute[] 
       const times = new URLSearchParams();
       for (const name of timeParameters) if (body[name] !== undefined) times.set(name, body[name]);
       const { fields } = requestedTimeOf(new UrlParameters(times, timeParameters), environment.clock.wallMs());
-      const { query, topics, allow_missing_topics: allowMissingTopics, dry_run: dryRun } = body;
-      const request = {
-        query,
-        topics,
-        ...fields,
-        allowMissingTopics,
-        dryRun,
-        scopeToken: body.scope_token,
-        purgeOnly: body.purge_only,
-      };
+      const { query, topics, allowMissingTopics, dryRun, scopeToken, purgeOnly } = withApiNames(body);
+      const request = { query, topics, ...fields, allowMissingTopics, dryRun, scopeToken, purgeOnly };
       const response = await api.call('Erase', request, exchange.context);
       const samples = response.samples.map(({ topic, shard, seq, timeUnixNanos, line }) => ({
         ...{ topic, shard, seq, timeUnixNanos },

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import type { Api } from '../../../server/api/for-protocols.js';
 import type { Exchange, HttpRoute } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';
+import { withApiNames } from './server/proto-names.js';
 
 const count = z.int().min(0).optional();
 
@@ -34,17 +35,8 @@ export function exportRoutes(api: Api): HttpRoute[] {
       await api.call('ListExports', { topic: query.text('topic') }, context),
     ]),
     route('POST', '/v1/exports', [], async (exchange) => {
-      const body = await bodyOf(exchange, newExport);
-      const { name, topic, location, format, compression, filter, columns } = body;
-      const definition = {
-        ...{ name, topic, location, format, compression, filter, columns },
-        rawCsv: body.raw_csv,
-        fileBytes: body.file_bytes,
-        fileAgeMs: body.file_age_ms,
-        partitionBy: body.partition_by,
-        holdBytes: body.hold_bytes,
-      };
-      const request = { definition, fromNewest: body.from_newest, adopt: body.adopt };
+      const { fromNewest, adopt, ...definition } = withApiNames(await bodyOf(exchange, newExport));
+      const request = { definition, fromNewest, adopt };
       return [201, (await api.call('CreateExport', request, exchange.context)).export];
     }),
     route('GET', '/v1/exports/:name', [], async (exchange) => {

@@ -4,6 +4,7 @@ import type { Api } from '../../../server/api/for-protocols.js';
 import { isSet } from './records/read-query.js';
 import type { HttpRoute } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';
+import { withApiNames } from './server/proto-names.js';
 
 /** The body is parsed on the thread that runs consensus. */
 const bodyBytesMax = 256 * 1024;
@@ -12,20 +13,18 @@ const text = z.string().optional();
 const texts = z.array(z.string()).optional();
 const flag = z.boolean().optional();
 
-const panel = z
-  .strictObject({
-    title: text,
-    show: text,
-    topic: text,
-    query: text,
-    where: texts,
-    columns: texts,
-    graph: text,
-    oldest_first: flag,
-    width: z.uint32().optional(),
-    hidden: flag,
-  })
-  .transform(({ oldest_first: oldestFirst, ...same }) => ({ ...same, oldestFirst }));
+const panel = z.strictObject({
+  title: text,
+  show: text,
+  topic: text,
+  query: text,
+  where: texts,
+  columns: texts,
+  graph: text,
+  oldest_first: flag,
+  width: z.uint32().optional(),
+  hidden: flag,
+});
 
 const view = z.strictObject({
   kind: z.string(),
@@ -38,16 +37,14 @@ const view = z.strictObject({
   version: text,
 });
 
-const apply = z
-  .strictObject({ views: z.array(view), from_file: flag, force: flag, dry_run: flag })
-  .transform(({ from_file: fromFile, dry_run: dryRun, ...same }) => ({ ...same, fromFile, dryRun }));
+const apply = z.strictObject({ views: z.array(view), from_file: flag, force: flag, dry_run: flag });
 
 /** A name may be `..` or have slashes, so it is a parameter and not a part of the path. */
 export function viewRoutes(api: Api): HttpRoute[] {
   return [
     route('GET', '/v1/views', [], async ({ context }) => [200, await api.call('ListViews', {}, context)]),
     route('POST', '/v1/views', [], async (exchange) => {
-      const request = await bodyOf(exchange, apply, bodyBytesMax);
+      const request = withApiNames(await bodyOf(exchange, apply, bodyBytesMax));
       return [200, await api.call('ApplyViews', request, exchange.context)];
     }),
     route('GET', '/v1/view', ['kind', 'name', 'with_earlier'], async ({ context }, query) => {

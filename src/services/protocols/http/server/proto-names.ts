@@ -11,14 +11,31 @@ export class Verbatim {
 const maps: ReadonlySet<string> = new Set(['details', 'labels', 'annotations']);
 
 /** Converts the field names of an API message to their spelling in proto/. */
-export function withProtoNames(value: unknown): unknown {
+export const withProtoNames = (value: unknown): unknown =>
+  renamed(value, (name) => name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`));
+
+type ApiName<Name> = Name extends `${infer First}_${infer Rest}`
+  ? `${First}${Capitalize<ApiName<Rest> & string>}`
+  : Name;
+
+export type WithApiNames<Value> = Value extends readonly (infer Item)[]
+  ? WithApiNames<Item>[]
+  : { [Name in keyof Value as ApiName<Name>]: WithApiNames<Value[Name]> };
+
+/** Converts field names from their spelling in proto/ to that of the API's messages. */
+export const withApiNames = <Value extends object>(value: Value): WithApiNames<Value> =>
+  renamed(value, (name) =>
+    name.replaceAll(/_([a-z])/g, (_, letter: string) => letter.toUpperCase()),
+  ) as WithApiNames<Value>;
+
+function renamed(value: unknown, rename: (name: string) => string): unknown {
   if (value instanceof Verbatim) return value.value;
-  if (Array.isArray(value)) return value.map(withProtoNames);
+  if (Array.isArray(value)) return value.map((item) => renamed(item, rename));
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(
     Object.entries(value).map(([key, inner]) => [
-      key.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
-      maps.has(key) && !Array.isArray(inner) && !(inner instanceof Verbatim) ? inner : withProtoNames(inner),
+      rename(key),
+      maps.has(key) && !Array.isArray(inner) && !(inner instanceof Verbatim) ? inner : renamed(inner, rename),
     ]),
   );
 }

@@ -14,18 +14,18 @@ import { describeCluster, metadata } from './messages.js';
 import {
   byName,
   eachTopic,
-  findTopic,
+  findTopicBy,
   idOfTopic,
   listTopics,
   requireKafkaName,
   shardCountOf,
   topicIdOf,
+  type KafkaClusterParts,
 } from './topics.js';
 import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import type { Topic } from '../../../../lib/proto/generated/logboom/v1/topics.js';
 import type { ResponseInit } from '../wire/schema.js';
 import type { KafkaCluster } from './brokers.js';
-import type { KafkaClusterParts } from './topics.js';
 
 type TopicResponse = NonNullable<ResponseInit<typeof metadata>['topics']>[number];
 
@@ -99,17 +99,8 @@ function namedTopics(
 ): Promise<Found[]> {
   const { context } = call;
   const deadlineUnixMs = parts.environment.clock.wallMs() + leaderWaitMs;
-  const find = async (name: string): Promise<Found> => {
-    try {
-      return foundStream(await findTopic(parts, name, { ...context, deadlineUnixMs }));
-    } catch (error) {
-      if (!isTransient(error)) throw error;
-      // A replica that lags must not make a client believe that its topic was deleted.
-      return findTopic(parts, name, context, true).then(foundStream, () => Promise.reject(error as Error));
-    }
-  };
   const findOrCreate = (name: string): Promise<Found> =>
-    find(name).catch(async (missing: unknown) => {
+    findTopicBy(parts, name, context, deadlineUnixMs).then(foundStream, async (missing: unknown) => {
       if (!mayCreate || !isLogboomError(missing, 'STREAM_NOT_FOUND')) throw missing;
       requireKafkaName(name);
       try {

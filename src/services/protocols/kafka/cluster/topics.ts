@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
+import { isTransient } from '../../../ingest/errors.js';
 import { ErrorCode, errorCodeOf, errorMessageOf } from '../wire/error-codes.js';
 import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.js';
@@ -54,6 +55,22 @@ export async function findTopic(
   const { stream } = await api.call('GetStream', { name, bound: isStale ? { stale: true } : undefined }, context);
   if (stream === undefined || stream.deleting) throw new LogboomError('STREAM_NOT_FOUND', 'the topic is being deleted');
   return stream;
+}
+
+/** Works like `findTopic`, but takes a replica's possibly stale state if the leader has not responded by the deadline. */
+export async function findTopicBy(
+  parts: KafkaParts,
+  name: string,
+  context: RequestContext,
+  deadlineUnixMs: number,
+): Promise<Stream> {
+  try {
+    return await findTopic(parts, name, { ...context, deadlineUnixMs });
+  } catch (error) {
+    if (!isTransient(error)) throw error;
+    // A replica that lags must not make a client believe that its topic was deleted.
+    return findTopic(parts, name, context, true).catch(() => Promise.reject(error as Error));
+  }
 }
 
 interface ListOptions {

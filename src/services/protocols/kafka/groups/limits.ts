@@ -2,40 +2,28 @@
 import { groupLimits } from '../../../groups/table/limits.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 
-export interface GroupLimits {
-  readonly sessionTimeoutMsMin: number;
-  readonly sessionTimeoutMsMax: number;
-  /** A longer timeout is clamped to this, because some clients send the greatest integer. */
-  readonly rebalanceTimeoutMsMax: number;
-  /** An empty group waits this long for further members, so that a fleet that starts together needs one generation. */
-  readonly firstJoinDelayMs: number;
-  /** Member ids that were handed out and are not used yet count as members. */
-  readonly membersPerGroup: number;
-  /** The limit on the members of all groups. It also limits the groups in memory, because each has a member. */
-  readonly members: number;
-  readonly protocolsPerMember: number;
-  readonly topicsPerGroup: number;
-  /** The maximum length of an instance id or a protocol name, in characters. A client id is truncated to it. */
-  readonly nameLength: number;
-  /** The limit on the metadata of all protocols of a member, and separately on its assignment. */
-  readonly memberBytes: number;
-  /** The limit on the metadata and assignments of all groups together. */
-  readonly bytes: number;
-}
-
-export const classicGroupLimits: GroupLimits = {
+export const classicGroupLimits = {
   sessionTimeoutMsMin: 1000,
   sessionTimeoutMsMax: 30 * 60_000,
+  /** A longer timeout is clamped to this, because some clients send the greatest integer. */
   rebalanceTimeoutMsMax: 24 * 3_600_000,
+  /** An empty group waits this long for further members, so that a fleet that starts together needs one generation. */
   firstJoinDelayMs: 300,
+  /** Member ids that were handed out and are not used yet count as members. */
   membersPerGroup: 1000,
+  /** The limit on the members of all groups. It also limits the groups in memory, because each has a member. */
   members: 10_000,
   protocolsPerMember: 16,
   topicsPerGroup: 1000,
+  /** The maximum length of an instance id or a protocol name, in characters. A client id is truncated to it. */
   nameLength: 255,
+  /** The limit on the metadata of all protocols of a member, and separately on its assignment. */
   memberBytes: 256 * 1024,
+  /** The limit on the metadata and assignments of all groups together. */
   bytes: groupLimits.memberBytes,
 };
+
+export type GroupLimits = Readonly<typeof classicGroupLimits>;
 
 /** Counts the members and bytes of all groups of a coordinator. */
 export class Usage {

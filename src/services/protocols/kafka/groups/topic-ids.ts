@@ -4,8 +4,7 @@ import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import type { Shard } from '../../../groups/external-groups.js';
-import { isTransient } from '../../../ingest/errors.js';
-import { findTopic, topicIdOf } from '../cluster/topics.js';
+import { findTopicBy, topicIdOf } from '../cluster/topics.js';
 import type { KafkaParts } from '../wire/handler.js';
 import { byTopic } from './consumer-protocol.js';
 
@@ -33,11 +32,8 @@ export async function topicIdsOf(
     byTopic(shards),
     { width: lookupsAtOnce, signal: parts.stopped, pause: nextTurn },
     async ([name]) => {
-      const first = await findTopic(parts, name, { ...context, deadlineUnixMs }).catch((error: unknown) => {
-        if (isLogboomError(error, 'STREAM_NOT_FOUND')) return undefined;
-        if (!isTransient(error)) throw error;
-        // A replica that lags must not make a member believe that its topic was deleted.
-        return findTopic(parts, name, context, true).catch(() => Promise.reject(error as Error));
+      const first = await findTopicBy(parts, name, context, deadlineUnixMs).catch((error: unknown) => {
+        if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
       });
       if (first !== undefined) ids.set(name, topicIdOf(first));
     },
