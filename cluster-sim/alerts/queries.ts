@@ -93,7 +93,7 @@ export function simulatedQueries(parts: Parts, watcher: QueryWatcher): AlertQuer
     samples(query) {
       const [, shard, records] = /series="(\d+)\.(\d+)"/.exec(query) ?? [];
       const sample = { topic: levelTopic, shard: Number(shard), seq: Number(records) - 1, timeUnixMs: 0 };
-      return Promise.resolve(shard === undefined ? [] : [{ ...sample, line: 'level', labels: {} }]);
+      return Promise.resolve(shard === undefined ? [] : [{ ...sample, line: 'level' }]);
     },
   };
 }

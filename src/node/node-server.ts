@@ -50,8 +50,7 @@ import { IngestRuleService, type RuleWorkers } from '../services/ingest-rules/in
 import { CallWindows } from '../lib/async/call-windows.js';
 import { formatAddress, reachableAddress } from '../lib/platform/listen.js';
 import { NodeStorage, type NodeStorageParts } from './node-storage.js';
-import { grpcHandlers, type GrpcHandler } from '../services/protocols/grpc/handlers.js';
-import { guardReceiver } from '../services/protocols/grpc/receiver-guard.js';
+import { grpcHandlers, guardReceiver, type GrpcHandler } from '../services/protocols/grpc/handlers.js';
 import { opened } from './opened.js';
 import { repositoryProbe } from './snapshots.js';
 import { StopSequence } from './stop-sequence.js';

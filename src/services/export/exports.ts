@@ -21,9 +21,8 @@ import { pollRequestSchema, reportSchema, stepSchema, type StepRequest } from '.
 import type { ExportPorts } from './common/ports.js';
 import { Catalog } from './control/catalog.js';
 import { Creation } from './control/creation.js';
-import { DrivenExports, Driver } from './control/driver.js';
+import { DrivenExports, Driver, exportFindings } from './control/driver.js';
 import { ownedExports, stepEdits } from './control/export-table.js';
-import { exportFindings } from './control/findings.js';
 import { ExportMethods } from './control/methods.js';
 import { ShardPoller } from './control/shard-poller.js';
 import { ExportStores } from './locations/stores.js';

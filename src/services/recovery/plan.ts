@@ -1,19 +1,22 @@
 /** Implements PlanRecovery. */
+import { isRecovering } from '../../core/streams/index.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
-import { stateStreamOf } from '../../lib/base/shards.js';
+import type { PartitionId } from '../../lib/base/ids.js';
+import { shardName, stateStreamOf } from '../../lib/base/shards.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/recovery.js';
+import type { PlanRecoveryRequest } from '../../lib/proto/generated/logboom/v1/recovery.js';
 import type { StreamEpoch } from '../../lib/proto/generated/logboom/v1/streams.js';
 import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
 import { configMessage, type Api, type RequestContext } from '../../server/api/index.js';
 import type { StoredErasure } from '../erasure/common/table.js';
 import { adviceOf, haveExpired, refusalOfCopies, refusalOfRetention, warningsOf } from './advice.js';
-import type { PastShards, PastTopic } from './past-topic.js';
+import { PastTopic, type PastShards, type PastTopicParts } from './past-topic.js';
 import { placesOf, type PastShard, type Place } from './place.js';
 import { producerOf, progressReader, receivedOf, type Received } from './progress.js';
 import { countOf, overlaps } from './seq-ranges.js';
 import { damagedSnapshot, ShardPlan } from './shard-plan.js';
+import type { LiveShard, ShardSteps } from './shard-steps.js';
 import { erasuresDuringDeletion, erasuresSince } from './snapshot-shard.js';
-import { survey, type SurveyParts } from './survey.js';
 import type { Timeline } from './timeline.js';
 
 export interface PlanParts extends SurveyParts {
@@ -262,4 +265,53 @@ function nothingFound(
   return new LogboomError('SNAPSHOT_NOT_FOUND', `${message}: ${purgeText(purge)}`, {
     facts: { ...facts, erasure: purge.id },
   });
+}
+
+interface SurveyParts extends PastTopicParts {
+  /** The field is undefined below feature level 6. */
+  readonly inspect: ShardSteps['inspect'] | undefined;
+}
+
+interface Survey {
+  readonly past: PastTopic;
+  readonly shards: PastShards;
+  /** The field is undefined if only copies are possible. */
+  readonly lives?: readonly (LiveShard | undefined)[];
+}
+
+/**
+ * Finds a topic in the snapshots, and the streams that have its shards' names now.
+ *
+ * Records return in place only from snapshots that their partition has archived. A later one is about to be, or it is of another
+ * copy of the cluster, whose seqs name other records. A topic that only such snapshots have can still be copied.
+ */
+async function survey(parts: SurveyParts, request: PlanRecoveryRequest, signal: AbortSignal): Promise<Survey> {
+  const { topic, into, inPlace, beforeUnixMs } = request;
+  const { inspect, partitionOf } = parts;
+  const all = new PastTopic(parts, topic);
+  const copying = { past: all, shards: await all.shardsBefore(beforeUnixMs) };
+  if (!inPlace || into !== topic || inspect === undefined) return copying;
+  const lsnsMax = new Map<PartitionId, number>();
+  for (let { past, shards } = copying; ;) {
+    const lives: (LiveShard | undefined)[] = [];
+    let isArchived = true;
+    for (let shard = 0; shard < Math.max(shards.length, lives[0]?.shardCount ?? 1); shard += 1) {
+      const stream = shardName(topic, shard);
+      const { newestLsn } = await past.timelineOf(shard);
+      const { live, archivedLsn } = await inspect({ stream }, signal);
+      lives.push(live);
+      lsnsMax.set(partitionOf(stream), archivedLsn);
+      isArchived &&= newestLsn <= archivedLsn;
+    }
+    if (isArchived) return { past, shards, lives: lives.slice(0, shardCountOf(shards, lives)) };
+    past = new PastTopic(parts, topic, lsnsMax);
+    shards = await past.shardsBefore(beforeUnixMs);
+    if (shards.length === 0 && copying.shards.length > 0) return copying;
+  }
+}
+
+/** Returns the number of shards to recover. A shard that no snapshot has counts only if an earlier run has begun the topic with it. */
+function shardCountOf(shards: PastShards, lives: readonly (LiveShard | undefined)[]): number {
+  const last = lives.findLastIndex((live) => live !== undefined && isRecovering(live));
+  return last < 0 ? shards.length : Math.max(shards.length, lives[0]?.shardCount ?? last + 1);
 }

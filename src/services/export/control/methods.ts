@@ -11,8 +11,7 @@ import type { GroupsState, GroupTable } from '../../groups/table/draft.js';
 import { invalid } from '../../groups/table/limits.js';
 import type { RequestOf } from '../../../lib/proto/methods.js';
 import type { Definition } from '../common/state.js';
-import type { Creation } from './creation.js';
-import { requestedExportOf } from './definition.js';
+import { requestedExportOf, type Creation } from './creation.js';
 import { definitionEdit, definitionOf, exportDefinitionsOf, deletionEdits } from './export-table.js';
 import {
   describe,

@@ -10,7 +10,7 @@ import type { GroupPosition } from '../../groups/table/group-entries.js';
 import type { Export, ExportGap, ExportShard } from '../../../lib/proto/generated/logboom/v1/exports.js';
 import type { PollRequest, Report, ShardPollRequest } from '../common/calls.js';
 import { needsRecovery, withGap, type Definition, type StoredGap, type ExportProgress } from '../common/state.js';
-import { definitionMessage } from './definition.js';
+import { definitionMessage } from './creation.js';
 import { definitionOf, knownShardCount, shardStateOf } from './export-table.js';
 
 export interface PolledShard extends ShardPollRequest, Report {

@@ -1,6 +1,7 @@
-/** The gRPC server of a node: services, health, reflection. */
-import type { Http2Server } from 'node:http2';
-import { logVerbosity, Server, setLogVerbosity, type ServerCredentials } from '@grpc/grpc-js';
+/** The gRPC server of a node: services, tokens, health, reflection. */
+import { constants, type Http2Server, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';
+import { logVerbosity, Server, setLogVerbosity, status, type ServerCredentials } from '@grpc/grpc-js';
+import type { ServerInterceptor, ServerInterceptingCallInterface as ServerCall } from '@grpc/grpc-js';
 import { HealthImplementation } from 'grpc-health-check';
 import { pingAfterGoaway } from '../../../client/common/pings.js';
 import { answerPingsByProgress } from '../../../lib/async/signs-of-life.js';
@@ -8,13 +9,14 @@ import type { CallWindows } from '../../../lib/async/call-windows.js';
 import { limitLinger } from '../../../lib/async/session-linger.js';
 import { isEverywhere } from '../../../lib/base/address.js';
 import { formatAddress, listenError } from '../../../lib/platform/listen.js';
-import { rejectUnauthenticated } from './auth-interceptor.js';
-import { http2ServersOf } from './private-parts.js';
-import { addReflection } from './reflection.js';
-import { retireAfterManyResets } from './stream-resets.js';
+import { refusalOfMisdirected, type Receiver } from '../../../lib/proto/receiver-headers.js';
+import { pingPath } from '../../../server/api/forwarding/index.js';
 import type { Authenticator } from '../../../server/auth/authenticator.js';
+import { asBearer } from '../common/basic-authentication.js';
+import { toServiceError } from './errors.js';
+import { http2ServersOf, limitRequestBytes } from './private-parts.js';
+import { addReflection } from './reflection.js';
 import { allMethods } from '../../../lib/proto/methods.js';
-import type { Receiver } from '../../../lib/proto/receiver-headers.js';
 import type { GrpcHandler } from './handlers.js';
 import { grpcTimeoutMsMax } from '../../../lib/async/deadlines.js';
 
@@ -142,4 +144,89 @@ function dropLongTimeouts(http2Server: Http2Server): void {
     const timeoutMs = Number.parseInt(timeout, 10) * (unitsMs[timeout.slice(-1)] ?? 0);
     if (timeoutMs > grpcTimeoutMsMax) delete headers[timeoutHeader];
   });
+}
+
+/**
+ * This is half of nghttp2's allowance, because nghttp2 also counts resets that cross the end of their call, which Node
+ * does not report.
+ */
+const resetsMax = 500;
+const resetsPerSecond = 16;
+
+/**
+ * Retires a connection on which many calls are cancelled, before Node breaks it.
+ *
+ * Against floods of resets (CVE-2023-44487) nghttp2 allows a client 1,000 of them and 33 more a second, and then fails the connection
+ * with all its calls. Proxies and forwarding nodes get there in ordinary use, and Node 20 has no setting for it. A graceful GOAWAY
+ * ends that count: calls in flight go on, and the client makes new ones on another connection. A flood is still stopped, since no
+ * further call is accepted on the old one.
+ */
+function retireAfterManyResets(session: ServerHttp2Session): void {
+  let resets = 0;
+  let countedMs = performance.now();
+  const onReset = (): void => {
+    const nowMs = performance.now();
+    resets = Math.max(0, resets - ((nowMs - countedMs) / 1000) * resetsPerSecond) + 1;
+    countedMs = nowMs;
+    if (resets >= resetsMax) session.close();
+  };
+  function onClose(this: ServerHttp2Stream): void {
+    if (!this.aborted && (this.rstCode !== constants.NGHTTP2_NO_ERROR || hasTimedOut(this))) onReset();
+  }
+  // 'aborted' comes while the frame is being read, and so in time when thousands arrive at once.
+  session.on('stream', (stream) => stream.on('aborted', onReset).on('close', onClose));
+}
+
+/** The client's own timer resets such a call at about the same moment. */
+function hasTimedOut({ sentTrailers, sentHeaders }: ServerHttp2Stream): boolean {
+  return Number(sentTrailers?.['grpc-status'] ?? sentHeaders?.['grpc-status']) === Number(status.DEADLINE_EXCEEDED);
+}
+
+/**
+ * The health service needs no token, because load balancers and supervisors have none. It reveals only whether the node
+ * serves.
+ */
+const openService = '/grpc.health.v1.Health/';
+/** A health request holds only the name of a service. */
+const openRequestBytesMax = 1024;
+
+/**
+ * Rejects calls without a valid token before their requests are read, so that unauthenticated callers cannot fill the
+ * node's memory. Reflection needs no permission: any valid token may use it.
+ *
+ * @param basicPaths of the methods that also take basic authentication
+ */
+function rejectUnauthenticated(
+  authenticator: Authenticator,
+  self: Receiver,
+  basicPaths: readonly string[],
+): ServerInterceptor {
+  const intercept = ({ path }: { readonly path: string }, call: ServerCall): ServerCall => {
+    if (path.startsWith(openService) || path === pingPath) {
+      // The server's limit is sized for appends, and one connection can have thousands of calls.
+      limitRequestBytes(call, openRequestBytesMax);
+      return call;
+    }
+    const method = path.slice(path.lastIndexOf('/') + 1);
+    const start = call.start.bind(call);
+    // This replaces `start` instead of wrapping the call, because a wrapper would hide its stream from `transportOf`.
+    call.start = (listener): void =>
+      start({
+        onReceiveMetadata: (metadata) => {
+          const given = metadata.get('authorization')[0]?.toString();
+          // The receiver comes first, because a caller that has reached a stranger must not take its token for invalid.
+          const refusal =
+            refusalOfMisdirected(metadata, self) ??
+            authenticator.refusalOf(method, basicPaths.includes(path) ? asBearer(given) : given);
+          if (refusal === undefined) listener.onReceiveMetadata(metadata);
+          else call.sendStatus(toServiceError(refusal));
+        },
+        onReceiveMessage: (message) => listener.onReceiveMessage(message),
+        onReceiveHalfClose: () => listener.onReceiveHalfClose(),
+        onCancel: () => listener.onCancel(),
+      });
+    return call;
+  };
+  // The type in grpc-js demands its wrapper class, but its code uses only the interface.
+  return intercept as unknown as ServerInterceptor;
 }

@@ -1,14 +1,15 @@
 /** The gRPC adapter of the API: grpc-js handlers that pass messages on as bytes, and count calls. */
 import type {
+  sendUnaryData,
   ServerDuplexStream,
   ServerUnaryCall,
   ServerWritableStream,
   UntypedHandleCall,
-  sendUnaryData,
 } from '@grpc/grpc-js';
+import { refusalOfMisdirected, type Receiver } from '../../../lib/proto/receiver-headers.js';
 import { callerCancelled, deadlinePassed } from '../../../server/api/for-protocols.js';
 import type { AdapterCall, EncodedApi, SessionChannel } from '../../../server/api/for-protocols.js';
-import { auditProofHeader, forwardedHeader, ownAppendHeader } from '../../../server/api/forwarding/index.js';
+import { auditProofHeader, forwardedHeader, ownAppendHeader, pingPath } from '../../../server/api/forwarding/index.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import { fromSystemMs, type Clock } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -152,4 +153,29 @@ export function channelOf(call: SessionCall): SessionChannel {
     resume: () => void call.resume(),
     write: (message, onSent) => void call.write(message, onSent),
   };
+}
+
+/** A call with a streamed response has no `respond`. */
+type AnyHandle = (call: Pick<UnaryCall, 'metadata' | 'emit'>, respond?: sendUnaryData<Buffer>) => void;
+
+const ping: GrpcHandler = {
+  method: { path: pingPath, kind: 'unary' },
+  handle: (_call: AnyCall, respond: sendUnaryData<Buffer>) => respond(null, Buffer.alloc(0)),
+};
+
+/**
+ * Refuses the calls that name another receiver. See safety rule "Calls name their receiver".
+ *
+ * Returns the handlers, and that of the ping, each behind the check.
+ */
+export function guardReceiver(self: Receiver, handlers: readonly GrpcHandler[]): GrpcHandler[] {
+  return [...handlers, ping].map((handler) => {
+    const handle: AnyHandle = (call, respond) => {
+      const refusal = refusalOfMisdirected(call.metadata, self);
+      if (refusal === undefined) (handler.handle as AnyHandle)(call, respond);
+      else if (respond === undefined) call.emit('error', toServiceError(refusal));
+      else respond(toServiceError(refusal));
+    };
+    return { ...handler, handle };
+  });
 }

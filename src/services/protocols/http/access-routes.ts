@@ -1,9 +1,8 @@
-/** The methods of AccessService, with the field names of proto/. */
+/** The methods of AccessService and OwnerService, with the field names of proto/. */
 import * as z from 'zod';
 import type { Api } from '../../../server/api/for-protocols.js';
 import type { HttpRoute } from './server/exchange.js';
-import { bodyOf, route } from './server/json-route.js';
-import { withApiNames } from './server/proto-names.js';
+import { bodyOf, route, withApiNames } from './server/json-route.js';
 
 const bodyBytesMax = 64 * 1024;
 
@@ -47,5 +46,19 @@ export function accessRoutes(api: Api): HttpRoute[] {
     remove('/v1/roles', 'DeleteRole'),
     remove('/v1/users', 'RemoveUser'),
     remove('/v1/users/sign-ins', 'SignOutUser'),
+  ];
+}
+
+const text = z.string().optional();
+const change = z.strictObject({ owner: z.string(), new_owner: text, kind: text, name: text });
+
+/** `/v1/owned`: the methods of OwnerService, with the field names of proto/. */
+export function ownerRoutes(api: Api): HttpRoute[] {
+  return [
+    route('GET', '/v1/owned', [], async ({ context }) => [200, await api.call('ListOwned', {}, context)]),
+    route('POST', '/v1/owned', [], async (exchange) => {
+      const request = withApiNames(await bodyOf(exchange, change));
+      return [200, await api.call('ChangeOwner', request, exchange.context)];
+    }),
   ];
 }

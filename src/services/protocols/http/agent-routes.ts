@@ -4,8 +4,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { NewPipeline, PipelineChange, PipelineVersion } from '../../../lib/proto/generated/logboom/v1/agents.js';
 import type { ListenerParts } from '../common/listener.js';
 import type { Exchange, HttpRoute } from './server/exchange.js';
-import { parsedBody, route } from './server/json-route.js';
-import { Verbatim } from './server/proto-names.js';
+import { parsedBody, route, Verbatim } from './server/json-route.js';
 import { UrlParameters } from './server/query.js';
 
 const bodyBytesMax = 256 * 1024;

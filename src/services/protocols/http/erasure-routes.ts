@@ -3,8 +3,7 @@ import * as z from 'zod';
 import type { ListenerParts } from '../common/listener.js';
 import { requestedTimeOf, timeParameters } from './search/time-range.js';
 import type { HttpRoute } from './server/exchange.js';
-import { bodyOf, route } from './server/json-route.js';
-import { withApiNames } from './server/proto-names.js';
+import { bodyOf, route, withApiNames } from './server/json-route.js';
 import { UrlParameters } from './server/query.js';
 
 /** The limit is high because a scope token names every shard. */

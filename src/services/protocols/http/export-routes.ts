@@ -2,8 +2,7 @@
 import * as z from 'zod';
 import type { Api } from '../../../server/api/for-protocols.js';
 import type { Exchange, HttpRoute } from './server/exchange.js';
-import { bodyOf, route } from './server/json-route.js';
-import { withApiNames } from './server/proto-names.js';
+import { bodyOf, route, withApiNames } from './server/json-route.js';
 
 const count = z.int().min(0).optional();
 

@@ -12,11 +12,9 @@ import type { ListenerParts } from '../common/listener.js';
 import { isSet } from './records/read-query.js';
 import { errorJson } from './server/errors.js';
 import type { Exchange, HttpRoute } from './server/exchange.js';
-import { parsedBody } from './server/json-route.js';
-import { withProtoNames } from './server/proto-names.js';
+import { parsedBody, setStalenessHeader, withProtoNames } from './server/json-route.js';
 import { badParameter, UrlParameters } from './server/query.js';
 import { write } from './server/sending.js';
-import { setStalenessHeader } from './server/staleness.js';
 
 /** The limit is low because the body is parsed on the thread that runs consensus. */
 const bodyBytesMax = 256 * 1024;

@@ -3,8 +3,7 @@ import * as z from 'zod';
 import type { Api } from '../../../server/api/for-protocols.js';
 import { isSet } from './records/read-query.js';
 import type { HttpRoute } from './server/exchange.js';
-import { bodyOf, route } from './server/json-route.js';
-import { withApiNames } from './server/proto-names.js';
+import { bodyOf, route, withApiNames } from './server/json-route.js';
 
 /** The body is parsed on the thread that runs consensus. */
 const bodyBytesMax = 256 * 1024;

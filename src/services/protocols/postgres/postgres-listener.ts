@@ -1,23 +1,23 @@
 /** The listener for PostgreSQL clients. It takes a connection through TLS and authentication to its session. */
 import { randomInt } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
+import type { Socket } from 'node:net';
+import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { shuttingDown } from '../../../server/api/for-protocols.js';
 import { linkAbort } from '../../../lib/async/abort.js';
 import { listenerAddress } from '../../../server/config/index.js';
 import { formatAddress } from '../../../lib/platform/listen.js';
 import { databaseName } from '../../sql/common/sql.js';
+import type { Listener, ListenerParts, ListenerTls } from '../common/listener.js';
 import { withPeer } from '../common/node-receiver.js';
 import { TcpConnection, TcpServer } from '../common/tcp-server.js';
-import { PostgresMetrics } from './postgres-metrics.js';
-import { PostgresSession } from './session.js';
+import { PostgresMetrics, PostgresSession } from './session.js';
 import { initialSettings, warningOf, withSetting, type Settings } from './settings.js';
-import { TlsUpgrade } from './tls-upgrade.js';
 import { authenticationOk, backendKey, negotiateVersion, passwordRequest, report } from './wire/backend.js';
 import { Channel } from './wire/channel.js';
 import { decodeGreeting, decodeRequest, type Greeting } from './wire/frontend.js';
 import { asPostgresError, PostgresError, protocolViolation, shown, SqlState } from './wire/sql-state.js';
-import type { Listener, ListenerParts } from '../common/listener.js';
 
 const keyMax = 2 ** 31;
 const clientLeft = new LogboomError('CANCELLED', 'the client has closed the connection');
@@ -235,3 +235,44 @@ const settingsOf = (startup: Startup): Settings =>
 
 const warningsOf = (startup: Startup): PostgresError[] =>
   givenSettingsOf(startup).flatMap(([name, value]) => warningOf(name, value) ?? []);
+
+/** A TLS socket does not expose which socket it wraps, but has the same addresses. */
+const keyOf = (socket: Socket): string => [socket.localAddress, socket.remoteAddress, socket.remotePort].join(' ');
+
+/**
+ * TLS on a connection that began without it. Sockets go through a `tls.Server` that does not listen, because only a server
+ * verifies client certificates: a `TLSSocket` by itself asks for one and accepts any.
+ */
+class TlsUpgrade {
+  readonly #server: Server;
+  readonly #waiting = new Map<string, (socket: TLSSocket) => void>();
+
+  constructor(tls: ListenerTls, handshakeTimeout: number, refused: (error: LogboomError, peer?: string) => void) {
+    const server = createServer({ ...tls.options(), handshakeTimeout }, (socket) =>
+      (this.#waiting.get(keyOf(socket)) ?? (() => socket.destroy()))(socket),
+    );
+    tls.onRenewal(() => server.setSecureContext(tls.options()));
+    server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
+      const cause = (socket.authorizationError as unknown as string | null) ?? error.code ?? error.message;
+      refused(new LogboomError('INVALID_ARGUMENT', `the TLS handshake failed: ${cause}`), socket.remoteAddress);
+      socket.destroy();
+    });
+    this.#server = server;
+  }
+
+  /** Returns undefined if the handshake fails. The failure is reported to `refused`. */
+  secure(socket: Socket): Promise<TLSSocket | undefined> {
+    const key = keyOf(socket);
+    return new Promise<TLSSocket | undefined>((resolve) => {
+      if (socket.destroyed || socket.readableEnded) return resolve(undefined);
+      // A handshake that the client has left would otherwise last until its timeout.
+      socket.allowHalfOpen = false;
+      this.#waiting.set(key, (secured) => {
+        secured.allowHalfOpen = true;
+        resolve(secured);
+      });
+      socket.once('close', () => resolve(undefined));
+      this.#server.emit('connection', socket);
+    }).finally(() => this.#waiting.delete(key));
+  }
+}

@@ -1,6 +1,7 @@
 /** The requests of an authenticated client, one after the other: simple and extended queries. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { linkAbort } from '../../../lib/async/abort.js';
+import type { Counter, Gauge, Metrics } from '../../../lib/base/ports/metrics.js';
 import { splitAtSemicolons, tokenizeSql } from '../../sql/catalog/tokens.js';
 import { postgresType, typeOfDuckdb } from '../../sql/postgres/types.js';
 import { parseCommand } from './commands.js';
@@ -15,7 +16,6 @@ import { decodeParameter, needsType } from './wire/parameters.js';
 import { asPostgresError, PostgresError, protocolViolation, SqlState } from './wire/sql-state.js';
 import type { ListenerParts } from '../common/listener.js';
 import type { Portal, Prepared } from './portals.js';
-import type { PostgresMetrics } from './postgres-metrics.js';
 import type { Channel, PostgresFrame } from './wire/channel.js';
 
 export interface PostgresSessionParts extends Pick<ListenerParts, 'environment' | 'configuration' | 'sql' | 'version'> {
@@ -281,5 +281,30 @@ export class PostgresSession {
     if (clock.monotonicMs() < this.#sliceEndMs) return;
     await nextTurn();
     this.#sliceEndMs = clock.monotonicMs() + timeSliceMs;
+  }
+}
+
+/** The metrics of PostgreSQL clients. Connections that are closed for a fault are counted with those of senders. */
+export class PostgresMetrics {
+  readonly sessions: Gauge;
+  readonly #executions: Counter;
+  readonly #errors: Counter;
+
+  constructor(metrics: Metrics) {
+    this.sessions = metrics.gauge('logboom_postgres_sessions', 'Open sessions of PostgreSQL clients.');
+    this.#executions = metrics.counter(
+      'logboom_postgres_executions_total',
+      'Statements that PostgreSQL clients executed, by kind: query, or session for SET, BEGIN, FETCH and the like.',
+    );
+    this.#errors = metrics.counter('logboom_postgres_errors_total', 'Errors sent to PostgreSQL clients, by SQLSTATE.');
+    this.sessions.set(0);
+  }
+
+  executed(kind: 'query' | 'session'): void {
+    this.#executions.add(1, { kind });
+  }
+
+  failed(sqlstate: SqlState): void {
+    this.#errors.add(1, { sqlstate });
   }
 }

@@ -1,15 +1,15 @@
 /** Syslog over UDP, TCP and TLS. The protocol has no acknowledgement, so the only way to refuse without loss is not to read. */
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import type { AddressInfo } from 'node:net';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { mib } from '../../../lib/base/units.js';
 import { formatAddress, listenError } from '../../../lib/platform/listen.js';
 import { emptyKernelQueue, peerName, TcpServer, type TcpConnection } from '../common/tcp-server.js';
 import { entryOverheadBytesMax, syslogFormat, type SyslogEntry } from './format.js';
 import { SyslogFramer, withoutTrailer } from './framing.js';
-import { countingDrops } from './kernel-drops.js';
 import { MessageQueue } from './message-queue.js';
-import type { AddressInfo } from 'node:net';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import type { Listener } from '../common/listener.js';
 import type { ReceiverParts } from '../common/receiver.js';
@@ -191,4 +191,34 @@ export class SyslogListener implements Listener {
     this.#udp?.close();
     this.#udp = undefined;
   }
+}
+
+/**
+ * Counts the datagrams that Linux has dropped because a socket's buffer was full. Other systems do not tell.
+ *
+ * Runs `bind`, and returns a function that gives the number of drops since its last call. Node.js hides the socket's
+ * inode, so the socket is the one that has appeared on the port meanwhile.
+ */
+async function countingDrops(address: AddressInfo, bind: () => Promise<void>): Promise<() => Promise<number>> {
+  const before = await dropsByInode(address);
+  await bind();
+  const inode = [...(await dropsByInode(address)).keys()].find((each) => !before.has(each));
+  let counted = 0;
+  return async () => {
+    if (inode === undefined) return 0;
+    const total = (await dropsByInode(address)).get(inode) ?? 0;
+    const added = Math.max(0, total - counted);
+    counted += added;
+    return added;
+  };
+}
+
+async function dropsByInode({ family, port }: AddressInfo): Promise<Map<string, number>> {
+  const table = await readFile(family === 'IPv6' ? '/proc/net/udp6' : '/proc/net/udp', 'latin1').catch(() => '');
+  const drops = new Map<string, number>();
+  for (const line of table.split('\n')) {
+    const { 1: local = '', 9: inode = '', 12: count } = line.trim().split(/\s+/);
+    if (Number.parseInt(local.slice(-4), 16) === port) drops.set(inode, Number(count));
+  }
+  return drops;
 }

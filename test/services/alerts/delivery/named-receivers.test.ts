@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import * as z from 'zod';
 import { loadConfiguration } from '../../../../src/server/config/index.js';
 import type { AlertNotification, Receiver } from '../../../../src/services/alerts/common/ports.js';
-import { inertText } from '../../../../src/services/alerts/delivery/inert-text.js';
+import { inertText } from '../../../../src/services/alerts/delivery/body-template.js';
 import { namedReceivers } from '../../../../src/services/alerts/delivery/named-receivers.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { noticeOf } from './notices.js';

@@ -7,12 +7,11 @@ import { formatOf, isSet } from '../records/read-query.js';
 import type { Exchange, HttpRoute } from '../server/exchange.js';
 import { follow } from '../server/following.js';
 import { badParameter, parametersOf, UrlParameters } from '../server/query.js';
-import { withProtoNames } from '../server/proto-names.js';
+import { setStalenessHeader, withProtoNames, type MaybeStale } from '../server/json-route.js';
 import { headersOfLines, write } from '../server/sending.js';
 import type { SearchRenderJob, renderSearchTask } from './render-task.js';
 import { Searches } from './searches.js';
 import { durationMsOf, requestedTimeOf, timeParameters } from './time-range.js';
-import { setStalenessHeader, type MaybeStale } from '../server/staleness.js';
 
 const pageParameters = [
   ...timeParameters,

@@ -1,16 +1,17 @@
 /**
- * Serves Metadata and DescribeCluster: the brokers, the topics, and where clients are to send the requests for each
- * partition.
+ * Serves Metadata, DescribeCluster and DescribeLogDirs: the brokers, the topics, and where clients are to send the
+ * requests for each partition.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
-import { shardName } from '../../../../lib/base/shards.js';
+import { shardIndexOf, shardName } from '../../../../lib/base/shards.js';
+import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import { isTransient } from '../../../ingest/errors.js';
 import { ErrorCode, errorCodeOf } from '../wire/error-codes.js';
 import { handler, type Broker, type Handler, type KafkaCall } from '../wire/handler.js';
 import { currentEpoch, leaderEpochsOf, noEpoch } from './leader-epochs.js';
-import { describeCluster, metadata } from './messages.js';
+import { describeCluster, describeLogDirs, metadata } from './messages.js';
 import {
   byName,
   eachTopic,
@@ -22,7 +23,6 @@ import {
   topicIdOf,
   type KafkaClusterParts,
 } from './topics.js';
-import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import type { Topic } from '../../../../lib/proto/generated/logboom/v1/topics.js';
 import type { ResponseInit } from '../wire/schema.js';
 import type { KafkaCluster } from './brokers.js';
@@ -184,4 +184,32 @@ export function describeTopic(
     };
   });
   return { name, topicId, errorCode, partitions };
+}
+
+/** This name replaces the path of the data directory, which a token for topics must not learn. */
+const logDir = 'logboom';
+
+/** As in Kafka, data that is only in remote storage does not count. */
+const sizeOf = ({ storedBytes, diskBytes, remoteBytes }: Stream): number => (remoteBytes > 0 ? diskBytes : storedBytes);
+
+/** Serves DescribeLogDirs, with the stored bytes of the shards that have a replica on this node. */
+export function logDirsHandler(parts: KafkaClusterParts): Handler {
+  const { cluster, configuration } = parts;
+  return handler(describeLogDirs, async (request, { context }) => {
+    const asked =
+      request.topics && new Map(request.topics.map(({ topic, partitions }) => [topic, new Set(partitions)]));
+    try {
+      const topics = (await listTopics(parts, context)).map(({ name, shards }) => ({
+        name,
+        partitions: shards
+          .filter((shard) => cluster.placementOf(shard.name).replicas.includes(configuration.nodeId))
+          .map((shard) => ({ partitionIndex: shardIndexOf(shard.name), partitionSize: sizeOf(shard) }))
+          .filter(({ partitionIndex }) => asked === null || asked.get(name)?.has(partitionIndex)),
+      }));
+      return { results: [{ logDir, topics: topics.filter(({ partitions }) => partitions.length > 0) }] };
+    } catch (error) {
+      parts.faults.note(error, 'topic');
+      return { results: [{ logDir, errorCode: errorCodeOf(error, 'topic') }] };
+    }
+  });
 }

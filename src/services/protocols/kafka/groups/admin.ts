@@ -1,19 +1,20 @@
-/** Handles DescribeGroups, ListGroups, DeleteGroups and OffsetDelete, for native groups too. */
+/** Handles DescribeGroups, ConsumerGroupDescribe, ListGroups, DeleteGroups and OffsetDelete, for native groups too. */
 import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { GroupProtocol, type GroupSummary } from '../../../../lib/proto/generated/logboom/v1/groups.js';
+import type { KafkaGroup } from '../../../groups/external-groups.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler, type Handler, type KafkaParts } from '../wire/handler.js';
 import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
 import type { ClassicGroup } from './classic-group.js';
-import { stateOf } from './consumer-describe.js';
+import { assignorName } from './consumer-heartbeat.js';
 import { consumerProtocolType, encodeAssignment, encodeSubscription } from './consumer-protocol.js';
 import type { ClassicCoordinator } from './coordinator.js';
-import { forEachGroup } from './each-group.js';
+import { consumerGroupDescribe, deleteGroups, describeGroups, listGroups, offsetDelete } from './messages.js';
+import { forEachGroup, groupErrorCode } from './refusal.js';
 import { findBroker } from './find-coordinator.js';
 import { metadataOf } from './member.js';
-import { deleteGroups, describeGroups, listGroups, offsetDelete } from './messages.js';
-import { groupErrorCode } from './refusal.js';
+import { partitionsOf, topicIdsOf } from './topic-ids.js';
 
 type Description = NonNullable<ResponseInit<typeof describeGroups>['groups']>[number];
 
@@ -156,4 +157,53 @@ async function list(
 function matcher(filter: readonly string[]): (value: string) => boolean {
   const wanted = new Set(filter.map((value) => value.toLowerCase()));
   return (value) => wanted.size === 0 || wanted.has(value.toLowerCase());
+}
+
+type ConsumerDescription = NonNullable<ResponseInit<typeof consumerGroupDescribe>['groups']>[number];
+
+function stateOf({ isStable, members }: KafkaGroup): string {
+  if (members.length === 0) return 'Empty';
+  return isStable ? 'Stable' : 'Reconciling';
+}
+
+export function consumerDescribeHandler(parts: KafkaParts, coordinator: ClassicCoordinator): Handler {
+  return handler(consumerGroupDescribe, async ({ groupIds }, { context }) => ({
+    groups: await forEachGroup(parts, groupIds, context, (name) =>
+      describeConsumers(parts, name, coordinator.bounded(context)),
+    ),
+  }));
+}
+
+async function describeConsumers(
+  parts: KafkaParts,
+  name: string,
+  context: RequestContext,
+): Promise<ConsumerDescription> {
+  const group = await parts.groups.members.describe(name, context);
+  // Clients then ask with DescribeGroups, which knows the other groups.
+  if (group === undefined)
+    return { errorCode: ErrorCode.groupIdNotFound, errorMessage: 'the group has no members of the consumer protocol' };
+  const ids = await topicIdsOf(
+    parts,
+    group.members.flatMap(({ shards, target }) => [...shards, ...target]),
+    context,
+  );
+  const groupEpoch = Math.max(0, ...group.members.map(({ epoch }) => epoch));
+  return {
+    groupState: stateOf(group),
+    groupEpoch,
+    assignmentEpoch: groupEpoch,
+    assignorName,
+    members: group.members.map(({ memberId, instanceId, epoch, profile, shards, target }) => ({
+      memberId,
+      instanceId,
+      memberEpoch: epoch,
+      clientId: profile?.clientId,
+      clientHost: profile && `/${profile.clientHost}`,
+      subscribedTopicNames: profile?.topicNames,
+      subscribedTopicRegex: profile?.pattern || null,
+      assignment: { topicPartitions: partitionsOf(shards, ids) },
+      targetAssignment: { topicPartitions: partitionsOf(target, ids) },
+    })),
+  };
 }

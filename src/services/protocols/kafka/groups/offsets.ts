@@ -14,10 +14,9 @@ import { handler, type Handler, type KafkaParts } from '../wire/handler.js';
 import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
 import { byTopic } from './consumer-protocol.js';
 import type { ClassicCoordinator } from './coordinator.js';
-import { forEachGroup } from './each-group.js';
+import { forEachGroup, groupErrorCode } from './refusal.js';
 import { senderOf } from './membership.js';
 import { offsetCommit, offsetFetch } from './messages.js';
-import { groupErrorCode } from './refusal.js';
 
 /** Unless the member is a classic one, `generationId` is its epoch. */
 type CommitRequest = KafkaRequestOf<typeof offsetCommit> & { readonly isClassic: boolean };

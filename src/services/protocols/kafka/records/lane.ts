@@ -1,17 +1,17 @@
 /** The batches of one connection for one shard. They are appended in the order in which they came, without waiting for each other. */
+import { orAborted } from '../../../../lib/async/abort.js';
 import { isLogboomError, type Reason } from '../../../../lib/base/errors.js';
 import { secondFeatureLevel } from '../../../../lib/base/feature-level.js';
 import { asBuffer } from '../../../../lib/base/byte-buffer.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
+import type { RequestInit, ResponseOf } from '../../../../lib/proto/methods.js';
+import type { Api, AppendSession, RequestContext } from '../../../../server/api/for-protocols.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { isBefore, kafkaEpochOf, nextSequenceOf, outOfOrder, numberingPositionOf, producerIdOf } from './numbering.js';
-import type { RequestContext } from '../../../../server/api/for-protocols.js';
-import type { RequestInit, ResponseOf } from '../../../../lib/proto/methods.js';
 import type { KafkaParts } from '../wire/handler.js';
 import type { Sequence } from './batch-header.js';
 import type { ProducedBatch } from './from-kafka.js';
 import type { NumberingPosition, StoredProducerState } from './numbering.js';
-import type { AppendPipeline, Sent } from './pipeline.js';
 
 type Context = RequestContext & { readonly signal: AbortSignal };
 type Appended = ResponseOf<'Append'>;
@@ -209,4 +209,51 @@ function inKafkaTerms(error: unknown, sequence: Sequence, producer: NumberingPos
   // Clients take this for a success without an offset.
   const message = 'The records are stored already, in other batches, or were stored and deleted by retention.';
   return new KafkaRefusal(ErrorCode.duplicateSequenceNumber, message, 'PRODUCER_OVERLAP');
+}
+
+interface Sent<Result> {
+  readonly stored: Promise<Result>;
+}
+
+interface Open {
+  readonly session: AppendSession;
+  users: number;
+  /** This promise resolves when the last append has been handed to the session, or abandoned. */
+  lastSend: Promise<unknown>;
+}
+
+/** The appends of one connection. They share an append session, which is open while any of them is in flight. */
+export class AppendPipeline {
+  readonly #api: Api;
+  readonly #context: RequestContext;
+  #open: Open | undefined;
+
+  constructor(api: Api, context: RequestContext) {
+    this.#api = api;
+    this.#context = context;
+  }
+
+  /** Resolves when the append's order is fixed. An append may still be stored after the signal has aborted. */
+  send(request: RequestInit<'Append'>, signal: AbortSignal): Promise<Sent<ResponseOf<'Append'>>> {
+    const open = (this.#open ??= {
+      session: this.#api.openAppendSession(this.#context),
+      users: 0,
+      lastSend: Promise.resolve(),
+    });
+    const { session } = open;
+    open.users += 1;
+    const sent = open.lastSend.then(async () => {
+      await orAborted(session.ready(), signal);
+      return { stored: orAborted(session.append({ ...request, fromKafka: true, paced: true }), signal) };
+    });
+    open.lastSend = sent.catch(() => {});
+    const leave = (): void => {
+      if (--open.users > 0) return;
+      // A session that has failed is replaced in this way too.
+      this.#open = undefined;
+      void session.close();
+    };
+    sent.then(({ stored }) => stored).then(leave, leave);
+    return sent;
+  }
 }

@@ -1,14 +1,14 @@
-/**
- * Handles ListOffsets, which asks for the ends of a shard, its record with the latest event time, or its first record
- * whose event time is at or after a time.
- */
+/** Handles the requests that ask the same of many partitions' offsets: ListOffsets, OffsetForLeaderEpoch and DeleteRecords. */
+import { setImmediate } from 'node:timers/promises';
+import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { Direction } from '../../../../lib/proto/generated/logboom/v1/streams.js';
-import { currentEpoch, requireCurrentEpoch } from '../cluster/leader-epochs.js';
-import { handler, type Handler, type KafkaParts } from '../wire/handler.js';
-import { eachPartition } from './each-partition.js';
-import { listOffsetsApi } from './messages.js';
-import { currentState, type KafkaShardState } from './shards.js';
 import type { Api, RequestContext } from '../../../../server/api/for-protocols.js';
+import { currentEpoch, endOfEpoch, requireCurrentEpoch } from '../cluster/leader-epochs.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
+import { handler, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
+import { deleteRecordsApi, listOffsetsApi, offsetForLeaderEpochApi } from './messages.js';
+import { codeOf } from './refusal.js';
+import { currentState, streamOf, type KafkaShardState } from './shards.js';
 
 /**
  * The special values of a request's timestamp. The last two are about tiered storage, and Kafka's clients see no tiers
@@ -24,6 +24,10 @@ interface Found {
   readonly timestamp?: number;
 }
 
+/**
+ * Handles ListOffsets, which asks for the ends of a shard, its record with the latest event time, or its first record
+ * whose event time is at or after a time.
+ */
 export function listOffsetsHandler(parts: KafkaParts): Handler {
   const { api } = parts;
   return handler(listOffsetsApi, async (request, call) => {
@@ -104,4 +108,70 @@ async function search(
     if (hit !== undefined) return { offset: hit.seq, timestamp: Number(BigInt(hit.timeUnixNanos) / nanosPerMs) };
   }
   return undefined;
+}
+
+/** This is below the 30 s after which Java's clients give up on a request. */
+const timeoutMs = 25_000;
+const lookupsAtOnce = 128;
+
+interface AskedPartition {
+  readonly partitionIndex: number;
+}
+
+/** A failure becomes the error code of its partition. */
+async function eachPartition<Asked extends AskedPartition>(
+  { environment, stopped, faults }: KafkaParts,
+  call: KafkaCall,
+  topics: readonly { readonly name: string; readonly partitions: readonly Asked[] }[],
+  serve: (stream: string, asked: Asked, context: RequestContext) => Promise<object | undefined>,
+  width = lookupsAtOnce,
+): Promise<{ name: string; partitions: AskedPartition[] }[]> {
+  const context = { ...call.context, deadlineUnixMs: environment.clock.wallMs() + timeoutMs };
+  const all = topics.flatMap(({ name, partitions }) => partitions.map((asked) => ({ name, asked })));
+  const responses = await inParallel(all, { width, signal: stopped, pause: setImmediate }, async ({ name, asked }) => {
+    const { partitionIndex } = asked;
+    try {
+      return { partitionIndex, ...(await serve(streamOf(name, partitionIndex), asked, context)) };
+    } catch (error) {
+      faults.note(error, 'partition');
+      return { partitionIndex, errorCode: codeOf(error) };
+    }
+  });
+  let next = 0;
+  return topics.map(({ name, partitions: { length } }) => ({
+    name,
+    partitions: responses.slice(next, (next += length)),
+  }));
+}
+
+/** Handles OffsetForLeaderEpoch, by which a consumer checks its position when a partition has another leader or epoch. */
+export function epochEndsHandler(parts: KafkaParts): Handler {
+  return handler(offsetForLeaderEpochApi, async (request, call) => ({
+    topics: await eachPartition(parts, call, request.topics, async (stream, asked, context) => {
+      // The end that a follower knows could be below the position, and an election would then look like a truncation.
+      const { leaderEpochs, nextSeq } = await currentState(parts.api, stream, context);
+      requireCurrentEpoch(leaderEpochs, asked.currentLeaderEpoch);
+      // A leader of an earlier release reports no epochs. A response without an end offset would make the consumer
+      // reset its position.
+      if (leaderEpochs.length === 0) return { leaderEpoch: asked.leaderEpoch, endOffset: nextSeq };
+      return endOfEpoch(leaderEpochs, asked.leaderEpoch);
+    }),
+  }));
+}
+
+const highWatermark = -1;
+
+/** Handles DeleteRecords. Only whole batches are deleted, and the response has the partition's new start. */
+export function deleteRecordsHandler(parts: KafkaParts): Handler {
+  const { api } = parts;
+  return handler(deleteRecordsApi, async (request, call) => ({
+    topics: await eachPartition(parts, call, request.topics, async (name, { offset }, context) => {
+      if (offset < highWatermark) throw new KafkaRefusal(ErrorCode.offsetOutOfRange);
+      const { nextSeq, keepsAll } = await currentState(api, name, context);
+      // Kafka refuses this too, because the oldest record may hold the present value of its key.
+      if (keepsAll) throw new KafkaRefusal(ErrorCode.policyViolation);
+      const deleteBeforeSeq = offset === highWatermark ? nextSeq : offset;
+      return { lowWatermark: (await api.call('UpdateStream', { name, deleteBeforeSeq }, context)).stream?.firstSeq };
+    }),
+  }));
 }

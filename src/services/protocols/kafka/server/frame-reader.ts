@@ -1,11 +1,12 @@
 /** Cuts the bytes of a connection into frames, within the node's budget of memory. */
+import { linkAbort } from '../../../../lib/async/abort.js';
+import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { LogboomError } from '../../../../lib/base/errors.js';
-import { GrowingMemory } from '../../common/growing-memory.js';
+import { GrowingMemory, type GrowingMemoryParts } from '../../common/growing-memory.js';
 import { StallWatch } from '../../common/stall-watch.js';
 import { malformed } from '../wire/bytes.js';
 import type { TcpConnection } from '../../common/tcp-server.js';
 import type { KafkaParts } from '../wire/handler.js';
-import type { MemoryPool, RequestMemory } from './request-memory.js';
 
 export interface FrameHead {
   /** The size of the frame, without its four-byte length prefix. */
@@ -133,4 +134,50 @@ export class KafkaFrameReader {
     }
     throw new LogboomError('REQUEST_TOO_LARGE', `a request has ${size} bytes, and ${limit} is ${max}`);
   }
+}
+
+interface MemoryPool extends GrowingMemoryParts {
+  readonly sink: GrowingMemoryParts['sink'] & { readonly isMemoryAwaited: boolean };
+}
+
+/** The memory of the requests of all connections, from their first byte until they are served. */
+export interface RequestMemory {
+  /** Produce requests use `ingest.inFlightBytes`, which all senders share. */
+  readonly produce: MemoryPool;
+  /**
+   * Other requests have their own pool. Fetches and joins wait for as long as their clients like, and need no
+   * permission to write, so they must not block senders.
+   */
+  readonly other: MemoryPool;
+}
+
+const otherBytesMax = 32 * 2 ** 20;
+
+export function requestMemory({ sink, configuration, environment: { clock } }: KafkaParts): RequestMemory {
+  const budget = new Semaphore(otherBytesMax);
+  const own = {
+    async reserve(bytes: number, signal?: AbortSignal): Promise<() => void> {
+      const over = new AbortController();
+      const unlink = linkAbort(over, signal);
+      const timer = clock.setTimer(configuration.ingest.waitMs, () => over.abort(noMemory()));
+      try {
+        return await budget.acquire(bytes, over.signal);
+      } finally {
+        timer.cancel();
+        unlink();
+      }
+    },
+    get isMemoryAwaited(): boolean {
+      return budget.isAwaited;
+    },
+  };
+  return {
+    produce: { sink, clock, overdraft: new Semaphore(1) },
+    other: { sink: own, clock, overdraft: new Semaphore(1) },
+  };
+}
+
+function noMemory(): LogboomError {
+  const message = `large requests without records hold all of their ${otherBytesMax} bytes; send again, or ask for less at a time`;
+  return new LogboomError('QUEUE_FULL', message);
 }

@@ -3,22 +3,22 @@
  * handler.
  */
 import { setMaxListeners } from 'node:events';
+import type { Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
+import type { Clock } from '../../../../lib/base/ports/clock.js';
 import { digestOf, probeName } from '../cluster/address-probe.js';
 import { consumerGroupHeartbeat } from '../groups/messages.js';
 import { ErrorCode } from '../wire/error-codes.js';
+import { missingFeatures, type MissingFeature } from '../wire/fault-log.js';
 import { readRequestFrame, responseFrame, sized, type RequestFrame } from '../wire/frames.js';
 import { handler, isLibrdkafka, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
-import { ResponseQueue, type EncodedResponse } from './response-queue.js';
-import { KafkaFrameReader, type KafkaFrame } from './frame-reader.js';
-import { apiVersions } from './messages.js';
-import { missingFeatureOf } from './missing-features.js';
+import { apiVersions, shareGroupHeartbeat } from './messages.js';
+import { KafkaFrameReader, type KafkaFrame, type RequestMemory } from './frame-reader.js';
 import { Sasl } from './sasl.js';
 import type { TcpConnection } from '../../common/tcp-server.js';
 import type { ResponseInit } from '../wire/schema.js';
 import type { KafkaMetrics } from './kafka-metrics.js';
-import type { RequestMemory } from './request-memory.js';
 
 export interface KafkaSessionParts {
   readonly parts: KafkaParts;
@@ -230,4 +230,97 @@ function explained<Value>(what: string, decode: () => Value): Value {
   } catch (error) {
     throw isLogboomError(error) ? new LogboomError(error.reason, `cannot read ${what}: ${error.message}`) : error;
   }
+}
+
+const transactionKeys = [24, 25, 26, 27, 28, 61, 65, 66];
+const shareGroupKeys = [77, 78, 79, 83, 84, 85, 86, 87, 90, 91, 92];
+
+/** These requests are not advertised, so only a client that does not ask for the versions sends them. */
+function missingFeatureOf(apiKey: number): MissingFeature | undefined {
+  if (transactionKeys.includes(apiKey)) return 'transactions';
+  return shareGroupKeys.includes(apiKey) ? 'shareGroups' : undefined;
+}
+
+/**
+ * A share consumer would send nothing if its first request were not advertised, and the node could not tell of it. A Kafka broker
+ * whose share groups are off answers with the same code.
+ */
+export function shareGroupHandler({ faults }: KafkaParts): Handler {
+  return handler(shareGroupHeartbeat, (_, call) => {
+    faults.noteMissing('shareGroups', call);
+    return { errorCode: ErrorCode.unsupportedVersion, errorMessage: missingFeatures.shareGroups };
+  });
+}
+
+/** The bytes of a response, or undefined if the request gets none. */
+type EncodedResponse = readonly Uint8Array[] | undefined;
+
+interface ResponseQueueParts {
+  readonly socket: Socket;
+  readonly clock: Clock;
+  /** The time limit for sending one response. */
+  readonly timeoutMs: number;
+  /** This callback must destroy the socket. */
+  readonly onFailure: (error: unknown) => void;
+}
+
+/** The next request of a connection is not read while this many are unanswered. */
+const pendingMax = 64;
+
+/** Sends the responses of a connection in the order of its requests. */
+class ResponseQueue {
+  readonly #parts: ResponseQueueParts;
+  /** A promise for each pending response, oldest first. Each resolves when its response is sent or abandoned. */
+  readonly #pending: Promise<void>[] = [];
+
+  constructor(parts: ResponseQueueParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Resolves when the response is sent or abandoned. If `response` rejects, the connection is closed after the earlier
+   * responses are sent.
+   */
+  add(response: Promise<EncodedResponse>): Promise<void> {
+    // A rejection is handled when the response reaches the front of the queue.
+    response.catch(() => {});
+    const sent = this.allSent()
+      .then(() => response)
+      .then((pieces) => pieces && this.#write(pieces))
+      .catch(this.#parts.onFailure)
+      .finally(() => void this.#pending.shift());
+    this.#pending.push(sent);
+    return sent;
+  }
+
+  /** Resolves when another response may be added. */
+  whenNotFull(): Promise<void> {
+    return this.#pending.at(-pendingMax) ?? Promise.resolve();
+  }
+
+  allSent(): Promise<void> {
+    return this.#pending.at(-1) ?? Promise.resolve();
+  }
+
+  #write(pieces: readonly Uint8Array[]): Promise<void> {
+    const { socket, clock, timeoutMs, onFailure } = this.#parts;
+    if (!socket.writable) return Promise.resolve();
+    return new Promise((resolve) => {
+      const timer = clock.setTimer(timeoutMs, () => onFailure(notRead(timeoutMs)));
+      const onDone = (): void => {
+        timer.cancel();
+        socket.off('close', onDone);
+        resolve();
+      };
+      socket.on('close', onDone).cork();
+      for (const [index, piece] of pieces.entries())
+        socket.write(piece, index === pieces.length - 1 ? onDone : undefined);
+      socket.uncork();
+    });
+  }
+}
+
+function notRead(timeoutMs: number): LogboomError {
+  const message = `the client did not read an answer within ingest.receiveTimeoutMs (${timeoutMs} ms)`;
+  return new LogboomError('DEADLINE_EXCEEDED', message);
 }

@@ -6,11 +6,10 @@ import { Searches } from '../../http/search/searches.js';
 import type { HttpRoute } from '../../http/server/exchange.js';
 import { parametersOf } from '../../http/server/query.js';
 import * as metadata from './metadata.js';
-import { instantQuery, rangeQuery } from './queries.js';
+import { instantQuery, rangeQuery, tail } from './queries.js';
 import { LokiRequest } from './request.js';
-import { tail } from './tail.js';
-import type { lokiFormatTask } from './text-tasks.js';
-import { volume, volumeRange } from './volumes.js';
+import type { lokiFormatTask } from './tasks.js';
+import { volume, volumeRange } from './metadata.js';
 
 type Handler = (searches: Searches, request: LokiRequest) => Promise<void>;
 
