@@ -8,9 +8,6 @@ interface Text {
 }
 
 export interface UnescapedText extends Text {
-  /** The bytes outside `[changedStart, changedEnd)` are unchanged. */
-  readonly changedStart: number;
-  readonly changedEnd: number;
   /** Whether decoding the result again would change nothing. */
   readonly isFinal: boolean;
 }
@@ -56,8 +53,6 @@ export function decodeEscapes(
 ): UnescapedText | undefined {
   const out = allocate(end - start);
   let length = 0;
-  let changedStart = -1;
-  let changedEnd = 0;
   let isFinal = true;
   let firstQuote = start;
   for (let at = start; at < end;) {
@@ -68,7 +63,6 @@ export function decodeEscapes(
       origins?.push([from, at]);
       continue;
     }
-    if (changedStart < 0) changedStart = length - 1;
     while (firstQuote < from && bytes[firstQuote] !== 0x22) firstQuote += 1;
     if (at < end) {
       const letter = bytes[at] as number;
@@ -82,11 +76,10 @@ export function decodeEscapes(
         at += 1;
       }
     }
-    changedEnd = length;
     if (out[length - 1] === backslash) isFinal = false;
     while (origins !== undefined && origins.length < length) origins.push([from, at]);
   }
-  return length === end - start ? undefined : { bytes: out, start: 0, end: length, changedStart, changedEnd, isFinal };
+  return length === end - start ? undefined : { bytes: out, start: 0, end: length, isFinal };
 }
 
 /**
