@@ -1,9 +1,9 @@
-import { LogboomError } from '../../lib/base/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { ClientError, decodeResponse, isUnknownMethod } from '../common/errors.js';
+import { ClientError, decodeResponse } from '../common/errors.js';
 import { SilenceWatch } from '../routing/silence-watch.js';
 import { messages as messagesOf } from '../read/tail.js';
 import { methods } from '../../lib/proto/methods.js';
+import { unimplemented } from './table-calls.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/cluster.js';
 
 export type NodeInfo = messages.Node;
@@ -111,11 +111,7 @@ export class Cluster {
     options: CallOptions & { readonly withMetadata?: boolean | undefined } = {},
   ): Promise<readonly PartitionInfo[]> {
     const { withMetadata, ...bounds } = options;
-    const request = {};
-    const response = await this.#connection.unary(methods.ListPartitions, request, {
-      ...bounds,
-      idempotent: true,
-    });
+    const response = await this.#connection.unary(methods.ListPartitions, {}, { ...bounds, idempotent: true });
     const { partitions, metadata } = response;
     return withMetadata === true && metadata !== undefined ? [metadata, ...partitions] : partitions;
   }
@@ -128,10 +124,7 @@ export class Cluster {
   async diagnose(options: CallOptions = {}): Promise<Diagnosis> {
     const { cluster, partitions, membership, findings } = await this.#connection
       .unary(methods.Diagnose, {}, { ...options, idempotent: true })
-      .catch((error: unknown) => {
-        if (!isUnknownMethod(error)) throw error;
-        throw new LogboomError('UNIMPLEMENTED', 'the server has no method Diagnose: upgrade it', { cause: error });
-      });
+      .catch(unimplemented('has no method Diagnose: upgrade it'));
     if (!cluster?.limits) throw new ClientError('PROTOCOL', 'a diagnosis without a description of the cluster');
     const { slotPartitions: _slots, ...described } = cluster;
     return { cluster: { ...described, limits: cluster.limits }, partitions, membership, findings };
@@ -145,12 +138,7 @@ export class Cluster {
   growth(options: CallOptions = {}): Promise<Growth> {
     return this.#connection
       .unary(methods.DescribeGrowth, {}, { ...options, idempotent: true })
-      .catch((error: unknown) => {
-        if (!isUnknownMethod(error)) throw error;
-        throw new LogboomError('UNIMPLEMENTED', 'the server has no method DescribeGrowth: upgrade it', {
-          cause: error,
-        });
-      });
+      .catch(unimplemented('has no method DescribeGrowth: upgrade it'));
   }
 
   /**
@@ -163,13 +151,8 @@ export class Cluster {
    */
   async createSnapshot(partition: number, options: CallOptions = {}): Promise<CreatedSnapshot> {
     const { signal, deadlineMs = Infinity } = options;
-    const request = { partition };
     // An extra snapshot does no harm, so the call is retried if its response is lost.
-    return this.#connection.unary(methods.CreateSnapshot, request, {
-      signal,
-      deadlineMs,
-      idempotent: true,
-    });
+    return this.#connection.unary(methods.CreateSnapshot, { partition }, { signal, deadlineMs, idempotent: true });
   }
 
   /** Returns a partition's snapshots as the repository lists them, the newest first. Without `withTimes`, only the archived one has its time. */
@@ -177,14 +160,8 @@ export class Cluster {
     partition: number,
     options: CallOptions & { readonly withTimes?: boolean } = {},
   ): Promise<SnapshotList> {
-    return this.#connection.unary(
-      methods.ListSnapshots,
-      { partition, withTimes: options.withTimes ?? false },
-      {
-        ...options,
-        idempotent: true,
-      },
-    );
+    const request = { partition, withTimes: options.withTimes ?? false };
+    return this.#connection.unary(methods.ListSnapshots, request, { ...options, idempotent: true });
   }
 
   /**

@@ -1,15 +1,14 @@
 /** Erases single records: `client.erasures`. */
-import { LogboomError } from '../../lib/base/errors.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/erasures.js';
 import { methods } from '../../lib/proto/methods.js';
-import { isUnknownMethod } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { lastingCall } from '../search/calls.js';
 import { hitsOf, type Hit } from '../search/results.js';
 import { nanosField } from '../search/search.js';
 import { bounds } from './streams.js';
+import { unimplemented } from './table-calls.js';
 
 /** proto/logboom/v1/erasures.proto explains the fields. */
 export type Erasure = messages.Erasure;
@@ -82,12 +81,8 @@ export class Erasures {
   /** Returns the erasures, oldest first. */
   async list(options: CallOptions & { readonly id?: string | undefined } = {}): Promise<readonly Erasure[]> {
     const how = { ...bounds(options), stream: systemStreams.erasures, idempotent: true };
-    try {
-      return (await this.#connection.unary(methods.ListErasures, { id: options.id }, how)).erasures;
-    } catch (cause) {
-      if (!isUnknownMethod(cause)) throw cause;
-      throw new LogboomError('UNIMPLEMENTED', 'the server cannot erase: upgrade every node', { cause });
-    }
+    const listing = this.#connection.unary(methods.ListErasures, { id: options.id }, how);
+    return (await listing.catch(unimplemented('cannot erase: upgrade every node'))).erasures;
   }
 
   #erase(what: Init<messages.EraseRequest>, options: EraseOptions): Promise<messages.EraseResponse> {

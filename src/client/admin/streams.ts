@@ -10,7 +10,7 @@ import {
   topicSettings,
   type PublicSettingName,
 } from '../../lib/base/topic-settings.js';
-import { guardedBounds, type CallOptions, type Connection } from '../routing/connection.js';
+import { guardedBounds, type CallOptions, type Connection, type UnaryOptions } from '../routing/connection.js';
 import { ClientError } from '../common/errors.js';
 import { boundMessage, leaderNeeded, type ReadBound } from '../wire/read-bound.js';
 import { methods } from '../../lib/proto/methods.js';
@@ -110,11 +110,7 @@ export class Streams {
     const { fencingToken, ifNotExists = false } = options;
     const config = pickSettings(options, streamSettingNames);
     const value = { name, config, fencingToken, ifNotExists, defaultRetention: leavesRetentionOpen(config) };
-    const response = await this.#connection.unary(methods.CreateStream, value, {
-      ...bounds(options),
-      stream: name,
-      idempotent: ifNotExists,
-    });
+    const response = await this.#connection.unary(methods.CreateStream, value, atLeader(name, options, ifNotExists));
     const info = infoOf(response.stream);
     if (response.created || !ifNotExists) requireLocalLimitsStored(info, options);
     return { ...info, created: response.created };
@@ -152,11 +148,11 @@ export class Streams {
   async update(name: string, options: UpdateStreamOptions): Promise<StreamInfo> {
     const { fencingToken, expectedFencingToken } = options;
     const value = { name, ...pickSettings(options, streamSettingNames), fencingToken, expectedFencingToken };
-    const response = await this.#connection.unary(methods.UpdateStream, value, {
-      ...bounds(options),
-      stream: name,
-      idempotent: expectedFencingToken === undefined,
-    });
+    const response = await this.#connection.unary(
+      methods.UpdateStream,
+      value,
+      atLeader(name, options, expectedFencingToken === undefined),
+    );
     const info = infoOf(response.stream);
     requireLocalLimitsStored(info, options);
     return info;
@@ -168,11 +164,7 @@ export class Streams {
    */
   async resetTime(name: string, options: CallOptions = {}): Promise<StreamInfo> {
     const value = { name, resetAppendTimeUnixMs: Math.floor(this.#connection.clock.wallMs()) };
-    const response = await this.#connection.unary(methods.UpdateStream, value, {
-      ...bounds(options),
-      stream: name,
-      idempotent: true,
-    });
+    const response = await this.#connection.unary(methods.UpdateStream, value, atLeader(name, options));
     return infoOf(response.stream);
   }
 
@@ -206,15 +198,18 @@ export class Streams {
     options: CallOptions & { readonly expectedEpoch?: number | undefined } = {},
   ): Promise<{ readonly firstSeq: number; readonly nextSeq: number }> {
     const value = { name, expectedEpoch: options.expectedEpoch };
-    return this.#connection.unary(methods.DeleteStream, value, {
-      ...bounds(options),
-      stream: name,
-      idempotent: false,
-    });
+    return this.#connection.unary(methods.DeleteStream, value, atLeader(name, options, false));
   }
 }
 
 export const bounds = ({ signal, deadlineMs }: CallOptions): CallOptions => ({ signal, deadlineMs });
+
+/** Returns the options of a call that goes to the leader of `stream`. */
+export const atLeader = (stream: string, options: CallOptions, idempotent = true): UnaryOptions => ({
+  ...bounds(options),
+  stream,
+  idempotent,
+});
 
 /** A node of release 0.2.0 ignores the fields that it does not know. */
 export function requireLocalLimitsStored(info: LocalLimits & { readonly name: string }, asked: LocalLimits): void {

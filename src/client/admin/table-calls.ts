@@ -16,12 +16,15 @@ export type TableCall = <Request, Response>(
 
 /** @param feature names what an older server lacks */
 export function tableCall(connection: Connection, stream: SystemStream, feature: string): TableCall {
-  return async (method, request, options, idempotent = true) => {
-    try {
-      return await connection.unary(method, request, { ...bounds(options), stream, idempotent });
-    } catch (cause) {
-      if (!isUnknownMethod(cause)) throw cause;
-      throw new LogboomError('UNIMPLEMENTED', `the server has no ${feature}: upgrade every node`, { cause });
-    }
+  return async (method, request, options, idempotent = true) =>
+    connection
+      .unary(method, request, { ...bounds(options), stream, idempotent })
+      .catch(unimplemented(`has no ${feature}: upgrade every node`));
+}
+
+/** Returns a handler that rethrows an error, and says what the server lacks if it does not know the method. */
+export function unimplemented(lack: string): (cause: unknown) => never {
+  return (cause) => {
+    throw isUnknownMethod(cause) ? new LogboomError('UNIMPLEMENTED', `the server ${lack}`, { cause }) : cause;
   };
 }

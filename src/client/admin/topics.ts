@@ -13,7 +13,15 @@ import type { CallOptions, Connection, UnaryOptions } from '../routing/connectio
 import { ClientError, isUnknownMethod } from '../common/errors.js';
 import { methods, type Method } from '../../lib/proto/methods.js';
 import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
-import { bounds, infoOf, listPageMax, requireLocalLimitsStored, type LocalLimits, type StreamInfo } from './streams.js';
+import {
+  atLeader,
+  bounds,
+  infoOf,
+  listPageMax,
+  requireLocalLimitsStored,
+  type LocalLimits,
+  type StreamInfo,
+} from './streams.js';
 import { reportListStaleness, type StaleOptions } from '../wire/staleness.js';
 import { leaderNeeded } from '../wire/read-bound.js';
 
@@ -88,11 +96,7 @@ export class Topics {
     const { shards, ifNotExists = false } = options;
     const config = pickSettings(options, publicSettingNames);
     const value = { name, shards, config, ifNotExists, defaultRetention: leavesRetentionOpen(config) };
-    const response = await this.#unary(methods.CreateTopic, value, {
-      ...bounds(options),
-      stream: name,
-      idempotent: true,
-    });
+    const response = await this.#unary(methods.CreateTopic, value, atLeader(name, options));
     const info = topicInfoOf(response.topic);
     if (response.created || !ifNotExists) requireStored(info, options);
     return { ...info, created: response.created };
@@ -105,7 +109,7 @@ export class Topics {
    * @throws LogboomError STREAM_NOT_FOUND if those settings require a permission that the token lacks
    */
   async ensure(name: string, options: CallOptions = {}): Promise<TopicInfo & { readonly created: boolean }> {
-    const call = { ...bounds(options), stream: name, idempotent: true };
+    const call = atLeader(name, options);
     const { topic, created } = await this.#unary(methods.EnsureTopic, { name }, call);
     return { ...topicInfoOf(topic), created };
   }
@@ -138,7 +142,7 @@ export class Topics {
 
   async update(name: string, options: UpdateTopicOptions): Promise<TopicInfo> {
     const value = { name, shards: options.shards, ...pickSettings(options, publicSettingNames) };
-    const call = { ...bounds(options), stream: name, idempotent: true };
+    const call = atLeader(name, options);
     const info = topicInfoOf((await this.#unary(methods.UpdateTopic, value, call)).topic);
     requireStored(info, options);
     return info;
@@ -156,7 +160,7 @@ export class Topics {
     options: CallOptions & { readonly expectedEpoch?: number | undefined } = {},
   ): Promise<void> {
     const { expectedEpoch } = options;
-    const call = { ...bounds(options), stream: name, idempotent: expectedEpoch !== undefined };
+    const call = atLeader(name, options, expectedEpoch !== undefined);
     await this.#unary(methods.DeleteTopic, { name, expectedEpoch }, call);
   }
 
