@@ -1,6 +1,6 @@
 /** `logboom role`: what the provider's groups may do. */
 import type { Command } from 'commander';
-import { makeContext, withCommonOptions, type CommonOptions } from '../common/context.js';
+import { makeContext, repeatedArgument, withCommonOptions, type CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { change, list } from './calls.js';
 import { describeRights, rightsHelp, rightsOf, withRightsOptions, type RightsOptions } from './rights.js';
@@ -14,16 +14,14 @@ Examples:
   logboom role set admins --group sre --grant 'read,admin:*' --cluster admin,access
 `;
 
-/** Commas do not separate groups, because the names of a directory's groups contain them. */
-const groupArgument = (group: string, before: readonly string[] = []): string[] => [...before, group];
-
 export function addRoleCommands(program: Command, io: CommandIo): void {
   const role = program.command('role').description('give rights to groups of people who sign in');
+  // Commas do not separate groups, because the names of a directory's groups contain them.
   const set = role
     .command('set')
     .description('create or replace a role')
     .argument('<name>', 'name of the role')
-    .requiredOption('--group <group>', "the provider's group that has the role; can be repeated", groupArgument);
+    .requiredOption('--group <group>', "the provider's group that has the role; can be repeated", repeatedArgument);
   withRightsOptions(set)
     .addHelpText('after', setHelp)
     .action((name: string, options: CommonOptions & RightsOptions & { readonly group: readonly string[] }) => {
@@ -52,5 +50,5 @@ export function addRoleCommands(program: Command, io: CommandIo): void {
     .action((name: string, options: CommonOptions) =>
       change(io, options, `deleted role ${name}`, (access) => access.deleteRole(name)),
     );
-  for (const command of role.commands) withCommonOptions(command, io, ['text', 'json']);
+  for (const command of role.commands) withCommonOptions(command, io);
 }

@@ -5,8 +5,16 @@ import type * as tokenTable from '../../server/auth/token-table.js';
 import type * as tokensFile from '../../server/auth/tokens-file.js';
 import type { TokenEntry } from '../../server/auth/tokens-file.js';
 import { decodeTextFile } from '../../lib/base/text-file.js';
-import { futureTimeArgument, makeContext, toJsonLine, withCommonOptions } from '../common/context.js';
-import type { CommandContext, CommonOptions, OutputFormat } from '../common/context.js';
+import {
+  futureTimeArgument,
+  makeContext,
+  outputOption,
+  toJsonLine,
+  withCommonOptions,
+  type CommandContext,
+  type CommonOptions,
+  type OutputFormat,
+} from '../common/context.js';
 import { CommandError, describeFileProblem, UsageError } from '../common/failure.js';
 import { formatTable, formatTime } from '../common/format.js';
 import { expandHome } from '../common/home-paths.js';
@@ -87,25 +95,15 @@ export function addTokenCommands(program: Command, io: CommandIo): void {
     .action((name: string, options: CommonOptions) =>
       change(io, options, `revoked token ${name}`, (access) => access.revokeToken(name)),
     );
-  for (const command of token.commands) withCommonOptions(command, io, ['text', 'json']);
-  withOutput(
-    token
-      .command('check')
-      .description("show a token's rights according to a tokens file")
-      .argument('<file>', 'tokens file')
-      .option('--token-file <file>', 'file with the access token (or set LOGBOOM_TOKEN)')
-      .addHelpText('after', '\nExamples:\n  logboom token check tokens.yaml --token-file guest.token\n')
-      .action((file: string, options: FileOptions) => checkToken(io, expandHome(file, io.env), options)),
-    io,
-  );
-}
-
-function withOutput(command: Command, io: CommandIo): void {
-  command.addOption(
-    new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
-      .choices(['text', 'json'])
-      .default(io.env['LOGBOOM_OUTPUT'] === 'json' ? 'json' : 'text'),
-  );
+  for (const command of token.commands) withCommonOptions(command, io);
+  token
+    .command('check')
+    .description("show a token's rights according to a tokens file")
+    .argument('<file>', 'tokens file')
+    .option('--token-file <file>', 'file with the access token (or set LOGBOOM_TOKEN)')
+    .addOption(outputOption(io))
+    .addHelpText('after', '\nExamples:\n  logboom token check tokens.yaml --token-file guest.token\n')
+    .action((file: string, options: FileOptions) => checkToken(io, expandHome(file, io.env), options));
 }
 
 function createToken(io: CommandIo, name: string | undefined, options: CreateOptions): Promise<void> {
@@ -180,10 +178,7 @@ async function addToFile(path: string, entry: TokenEntry): Promise<void> {
 async function listTokens(io: CommandIo, path: string, options: FileOptions): Promise<void> {
   const entries = await readEntries(path);
   const context = makeContext(io, options.output);
-  if (context.format === 'json') {
-    for (const entry of entries) await context.output.write(toJsonLine(entryJson(entry)));
-    return;
-  }
+  if (context.format === 'json') return context.output.write(entries.map(entryJson).map(toJsonLine).join(''));
   const rows = entries.map((entry) => [entry.name, expiryOf(entry), describeRights(entry).join('; ')]);
   if (rows.length === 0) context.note('the file has no tokens, so every client is rejected');
   else await context.output.write(formatTable(['NAME', 'EXPIRES', 'MAY'], rows, context.columns));

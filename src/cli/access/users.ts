@@ -48,5 +48,5 @@ export function addUserCommands(program: Command, io: CommandIo): void {
     .action((name: string, options: CommonOptions) =>
       change(io, options, `removed ${name}`, (access) => access.removeUser(name)),
     );
-  for (const command of user.commands) withCommonOptions(command, io, ['text', 'json']);
+  for (const command of user.commands) withCommonOptions(command, io);
 }

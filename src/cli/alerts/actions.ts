@@ -4,7 +4,8 @@ import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { dayMs } from '../../lib/base/units.js';
 import { ruleNameOf } from '../../services/alerts/rules/names.js';
 import { byNamespace, ruleFileText, writtenGroups, type WrittenGroup } from '../../services/alerts/rules/written.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
+import type { Action } from '../common/action.js';
+import type { CommandContext } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { readFileArgument } from '../common/file-argument.js';
 import { escapeControls, plural } from '../common/format.js';
@@ -19,7 +20,7 @@ import {
   type RuleView,
 } from './views.js';
 
-export interface AlertOptions extends CommonOptions {
+interface AlertOptions {
   readonly namespace?: string;
   readonly group?: string;
   readonly rule?: string;
@@ -31,17 +32,11 @@ export interface AlertOptions extends CommonOptions {
   readonly for?: number;
   readonly since?: number;
   readonly until?: number;
-  readonly testDeadlineMs?: number | undefined;
 }
 
-export type Action = (
-  client: LogboomClient,
-  context: CommandContext,
-  args: readonly string[],
-  options: AlertOptions,
-) => Promise<void>;
+type AlertAction = Action<AlertOptions>;
 
-export const apply: Action = async ({ alerts }, context, files, { namespace, prune: replace, dryRun = false }) => {
+export const apply: AlertAction = async ({ alerts }, context, files, { namespace, prune: replace, dryRun = false }) => {
   const { signal } = context;
   const namespaces = byNamespace(await readRuleFiles(files, context.io, namespace));
   // One call is for one namespace, and a refusal of the last must not leave the first applied.
@@ -54,7 +49,7 @@ export const apply: Action = async ({ alerts }, context, files, { namespace, pru
     }
 };
 
-export const remove: Action = async ({ alerts }, context, [namespace = '', group], { dryRun = false }) => {
+export const remove: AlertAction = async ({ alerts }, context, [namespace = '', group], { dryRun = false }) => {
   // To the server, an empty name stands for all. In a script it is a variable that was not set.
   if (namespace === '' || group === '') throw new UsageError('a name is empty');
   const { signal } = context;
@@ -67,7 +62,7 @@ export const remove: Action = async ({ alerts }, context, [namespace = '', group
     await printChange(context, { namespace, group: name, change: 'deleted', dryRun });
 };
 
-export const list: Action = async ({ alerts }, context, _, { namespace, group, firing }) => {
+export const list: AlertAction = async ({ alerts }, context, _, { namespace, group, firing }) => {
   const found = await alerts.rules({ namespace, group, signal: context.signal });
   const rules = viewsOf(found).filter(({ state }) => !firing || state === 'firing');
   if (context.format === 'json') for (const rule of rules) await printEscaped(context, rule, []);
@@ -85,7 +80,7 @@ export const list: Action = async ({ alerts }, context, _, { namespace, group, f
   noteReceivers(context, found);
 };
 
-export const show: Action = async ({ alerts }, context, [rule], { namespace, group, yaml }) => {
+export const show: AlertAction = async ({ alerts }, context, [rule], { namespace, group, yaml }) => {
   const filter = { namespace, group, rule };
   const { signal } = context;
   const found = await alerts.rules({ ...filter, withoutAlerts: yaml, signal });
@@ -98,14 +93,14 @@ export const show: Action = async ({ alerts }, context, [rule], { namespace, gro
   noteReceivers(context, found);
 };
 
-export const silence: Action = async (client, context, [rule = ''], options) => {
+export const silence: AlertAction = async (client, context, [rule = ''], options) => {
   const { namespace, group } = await onlyRule(client, context, rule, options);
   const subject = { namespace, group, rule, fingerprint: options.fingerprint };
   const made = await client.alerts.silence(subject, options.for ?? 0, { signal: context.signal });
   await printEscaped(context, { ...subject, ...made }, [`${rule}: silenced ${silenceText(made)}`]);
 };
 
-export const unsilence: Action = async (client, context, [rule = ''], options) => {
+export const unsilence: AlertAction = async (client, context, [rule = ''], options) => {
   const { namespace, group, silences } = await onlyRule(client, context, rule, options);
   const chosen = silences.filter(({ fingerprint }) => fingerprint === (options.fingerprint ?? fingerprint));
   for (const { fingerprint } of chosen) {
@@ -137,8 +132,8 @@ async function onlyRule(
   throw new UsageError(escapeControls(`several groups have a rule ${rule}; add one of: ${places.join(', ')}`));
 }
 
-export const test: Action = async ({ alerts }, context, files, options) => {
-  const { since, until, rule: only, testDeadlineMs: deadlineMs } = options;
+export const test: AlertAction = async ({ alerts }, context, files, options) => {
+  const { since, until, rule: only, givenDeadlineMs: deadlineMs } = options;
   const endUnixMs = until ?? Date.now();
   const startUnixMs = since ?? endUnixMs - dayMs;
   if (startUnixMs >= endUnixMs) throw new UsageError('--since must be before --until, and in the past');

@@ -1,14 +1,6 @@
 import { Option, type Command } from 'commander';
-import {
-  describeDefaultDeadline,
-  durationArgument,
-  givenDeadline,
-  makeContext,
-  timeArgument,
-  withClient,
-  withCommonOptions,
-} from '../common/context.js';
-import type { CommonOptions } from '../common/context.js';
+import { withAction, type Action } from '../common/action.js';
+import { describeDefaultDeadline, durationArgument, timeArgument } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { examplesOf } from '../common/usage.js';
 import type * as actions from './actions.js';
@@ -43,15 +35,11 @@ export function addAlertCommands(program: Command, io: CommandIo): void {
     .command('alert')
     .description('apply, test, list, silence and delete alerting rules')
     .addHelpText('after', overview);
+  // The import is lazy, because the help needs neither YAML nor LogQL.
   const finish = (command: Command, name: keyof typeof actions, help: string): Command =>
-    withCommonOptions(command, io, ['text', 'json'])
-      .addHelpText('after', help)
-      .action(async () => {
-        const options = { ...command.opts<CommonOptions>(), testDeadlineMs: givenDeadline(command) };
-        // The import is lazy, because the help needs neither YAML nor LogQL.
-        const action = (await import('./actions.js'))[name];
-        await withClient(options, (client) => action(client, makeContext(io, options.output), command.args, options));
-      });
+    withAction(command, io, help, async (...given: Parameters<Action>) =>
+      (await import('./actions.js'))[name](...given),
+    );
   const filtered = (command: Command): Command =>
     command.option('--namespace <name>', 'only this namespace').option('--group <name>', 'only groups of this name');
   const aboutFiles = 'YAML or JSON; - for standard input';

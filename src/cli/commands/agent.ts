@@ -1,11 +1,17 @@
 import { Option, type Command } from 'commander';
 import type { AgentInfo } from '../../client/index.js';
-import { makeContext, repeatedArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
+import { withAction, type Action } from '../common/action.js';
+import type { AgentFlags } from '../agent/flags.js';
+import {
+  jsonOption,
+  outputOption,
+  repeatedArgument,
+  toJsonLine,
+  withCommonOptions,
+  type CommandContext,
+} from '../common/context.js';
 import { escapeControls, escapeQuotedControls, formatDuration, formatTable } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import type { AgentFlags } from '../agent/flags.js';
-import { withJsonOption } from './pipeline.js';
 
 const examples = `
 Follows files and containers, and stores each line once, through rotations,
@@ -40,7 +46,6 @@ Examples:
 `;
 
 const aboutStateDir = 'where the agent keeps its state (default: ~/.local/state/logboom-agent)';
-const jsonOption = (): Option => new Option('--json', 'the same as --output json').implies({ output: 'json' });
 
 export function addAgentCommands(program: Command, io: CommandIo): void {
   const agent = program
@@ -88,18 +93,14 @@ export function addAgentCommands(program: Command, io: CommandIo): void {
       if (flags.dryRun) await (await import('../agent/dry-run.js')).printDryRun(io, globs, command);
       else await (await import('../agent/run.js')).runAgentCommand(io, globs, command);
     });
-  withCommonOptions(agent, io, ['text', 'json']);
+  withCommonOptions(agent, io);
 
   agent
     .command('status')
     .description('show the status of the agent on this machine')
     .option('--state-dir <dir>', aboutStateDir)
     .option('-c, --config <file>', 'take the state directory from this file')
-    .addOption(
-      new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
-        .choices(['text', 'json'])
-        .default(io.env['LOGBOOM_OUTPUT'] === 'json' ? 'json' : 'text'),
-    )
+    .addOption(outputOption(io))
     .addOption(jsonOption())
     .addHelpText('after', statusExamples)
     .action(async (_: unknown, command: Command) => (await import('../agent/status.js')).printStatus(io, command));
@@ -118,23 +119,20 @@ Examples:
 /** `logboom agent list` shows which version of each central pipeline the agents run. */
 function addAgentListCommand(agent: Command, io: CommandIo): void {
   const list = agent.command('list').alias('ls').description('list the agents of all groups');
-  withJsonOption(list.option('--group <name>', 'only those of this group'), io)
-    .addHelpText('after', listHelp)
-    .action((options: CommonOptions & { readonly group?: string }) =>
-      withClient(options, async (client) => {
-        const context = makeContext(io, options.output);
-        const agents: AgentInfo[] = [];
-        for await (const info of client.agents.list({ group: options.group, signal: context.signal }))
-          agents.push(info);
-        if (agents.length === 0)
-          context.note(
-            'no agent has reported lately. Only those started with --group NAME do; for another, run `logboom agent status` on its machine',
-          );
-        else
-          await context.output.write(context.format === 'json' ? agents.map(jsonOf).join('') : textOf(agents, context));
-      }),
-    );
+  withAction(list.option('--group <name>', 'only those of this group'), io, listHelp, listAgents).addOption(
+    jsonOption(),
+  );
 }
+
+const listAgents: Action<{ readonly group?: string }> = async (client, context, _, options) => {
+  const agents: AgentInfo[] = [];
+  for await (const info of client.agents.list({ group: options.group, signal: context.signal })) agents.push(info);
+  if (agents.length === 0)
+    context.note(
+      'no agent has reported lately. Only those started with --group NAME do; for another, run `logboom agent status` on its machine',
+    );
+  else await context.output.write(context.format === 'json' ? agents.map(jsonOf).join('') : textOf(agents, context));
+};
 
 const jsonOf = (agent: AgentInfo): string => `${escapeQuotedControls(toJsonLine(agent).trimEnd())}\n`;
 

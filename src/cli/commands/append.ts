@@ -111,7 +111,7 @@ export function addAppendCommand(program: Command, io: CommandIo): void {
     .option('--no-progress', 'do not show a progress bar')
     .addHelpText('after', examples)
     .action((stream: string, files: string[], options: AppendCommandOptions) => append(io, stream, files, options));
-  withCommonOptions(command, io, ['text', 'json']);
+  withCommonOptions(command, io);
 }
 
 function addLabel(text: string, labels: Labels | undefined): Labels {

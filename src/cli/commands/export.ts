@@ -1,26 +1,22 @@
 import { Option, type Command } from 'commander';
 import { isLogboomError } from '../../lib/base/errors.js';
-import type { CreateExportOptions, LogboomClient } from '../../client/index.js';
+import type { CreateExportOptions } from '../../client/index.js';
+import { withAction, type Action } from '../common/action.js';
 import { yesOption, type AskOptions } from '../common/ask.js';
 import {
-  hasSentToken,
-  durationArgument,
   describeDefaultDeadline,
-  givenDeadline,
-  makeContext,
+  durationArgument,
+  hasSentToken,
+  printResult,
   sizeArgument,
   toJsonLine,
-  withClient,
-  withCommonOptions,
 } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError } from '../common/failure.js';
 import { escapeControls, formatBytes, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { NameArgument, NameOption } from '../common/name-arguments.js';
 import { exportDescription, exportTable } from '../output/export-view.js';
 import { prepareRelease } from './deletion/released-holds.js';
-import { printResult } from './topics/stream.js';
 
 type Defined = 'topic' | 'format' | 'compression' | 'filter' | 'rawCsv' | 'partitionBy' | 'start' | 'adopt';
 
@@ -32,7 +28,7 @@ interface CreateOptions extends Pick<CreateExportOptions, Defined> {
   readonly hold?: number;
 }
 
-type Action = (client: LogboomClient, context: CommandContext, name: string, command: Command) => Promise<void>;
+type ExportAction<Options = object> = Action<Options, [name: string]>;
 
 const overview = `
 An export copies the records of a topic into files in a directory or bucket. Each
@@ -55,29 +51,22 @@ export function addExportCommands(program: Command, io: CommandIo): void {
       .command(name)
       .description(description)
       .addArgument(new NameArgument('<name>', 'name of the export', 'export'));
-  const finish = (command: Command, action: Action, help: string): Command =>
-    withCommonOptions(command, io, ['text', 'json'])
-      .addHelpText('after', help)
-      .action(() => {
-        const options = command.opts<CommonOptions>();
-        const [name = ''] = command.args;
-        return withClient(options, (client) => action(client, makeContext(io, options.output), name, command));
-      });
 
   const creating = parent.command('create').description('create an export').argument('<name>', 'name of the export');
-  finish(withDefinitionOptions(creating), create, createHelp);
+  withAction(withDefinitionOptions(creating), io, createHelp, create);
   const listing = parent.command('list').alias('ls').description('list exports with their lag');
-  finish(
+  withAction(
     listing.addOption(new NameOption('--topic <name>', 'only the exports of this topic', 'topic')),
-    list,
+    io,
     listHelp,
+    list,
   );
-  finish(named('describe', 'show an export: positions, lag, gaps and failures'), describe, describeHelp);
-  finish(named('pause', 'pause an export: start no new files'), pause, pauseHelp);
-  finish(named('resume', 'resume a paused export'), resume, '\nExamples:\n  logboom export resume lake\n');
+  withAction(named('describe', 'show an export: positions, lag, gaps and failures'), io, describeHelp, describe);
+  withAction(named('pause', 'pause an export: start no new files'), io, pauseHelp, pause);
+  withAction(named('resume', 'resume a paused export'), io, '\nExamples:\n  logboom export resume lake\n', resume);
   const flushing = named('flush', 'export all pending records now, and wait until they are written');
-  describeDefaultDeadline(finish(flushing, flush, flushHelp), 'none');
-  finish(named('delete', 'delete an export, but not its files').addOption(yesOption()), remove, deleteHelp);
+  describeDefaultDeadline(withAction(flushing, io, flushHelp, flush), 'none');
+  withAction(named('delete', 'delete an export, but not its files').addOption(yesOption()), io, deleteHelp, remove);
 }
 
 function withDefinitionOptions(command: Command): Command {
@@ -123,8 +112,7 @@ Examples:
     --filter '{topic="web"} | json | status >= 500' --column status,path
 `;
 
-const create: Action = async (client, context, name, command) => {
-  const options = command.opts<CreateOptions>();
+const create: ExportAction<CreateOptions> = async (client, context, [name], options) => {
   const { topic, format, compression, filter, rawCsv, partitionBy, start, adopt } = options;
   const created = await client.exports.create(name, {
     ...{ topic, format, compression, filter, rawCsv, partitionBy, start, adopt },
@@ -148,13 +136,13 @@ Examples:
   logboom export list --topic web --output json
 `;
 
-const list: Action = async (client, context, _, command) => {
-  const { topic } = command.opts<CommonOptions & { readonly topic?: string }>();
+const list: Action<{ readonly topic?: string }> = async (client, context, _, options) => {
+  const { topic } = options;
   const exports = await client.exports.list({ topic, signal: context.signal });
   if (context.format === 'json') return context.output.write(exports.map(toJsonLine).join(''));
   if (exports.length > 0) return context.output.write(exportTable(exports, context.columns));
   const which = topic === undefined ? '' : ` of topic ${topic}`;
-  const isLimited = hasSentToken(command.opts<CommonOptions>());
+  const isLimited = hasSentToken(options);
   context.note(`no exports${which}${isLimited ? ' that this token may see' : '; `logboom export create` creates one'}`);
 };
 
@@ -167,7 +155,7 @@ Examples:
   logboom export describe lake --output json | jq .lag_records
 `;
 
-const describe: Action = async (client, context, name) => {
+const describe: ExportAction = async (client, context, [name]) => {
   const description = await client.exports.describe(name, { signal: context.signal });
   await printResult(context, description, exportDescription(description, context.columns));
 };
@@ -180,11 +168,11 @@ Examples:
   logboom export pause lake
 `;
 
-const pause: Action = async (client, context, name) => {
+const pause: ExportAction = async (client, context, [name]) => {
   await printResult(context, await client.exports.pause(name, { signal: context.signal }), `paused export ${name}`);
 };
 
-const resume: Action = async (client, context, name) => {
+const resume: ExportAction = async (client, context, [name]) => {
   await printResult(context, await client.exports.resume(name, { signal: context.signal }), `resumed export ${name}`);
 };
 
@@ -197,8 +185,7 @@ Examples:
   logboom export flush lake --deadline 5m
 `;
 
-const flush: Action = async (client, context, name, command) => {
-  const deadlineMs = givenDeadline(command);
+const flush: ExportAction = async (client, context, [name], { givenDeadlineMs: deadlineMs }) => {
   const flushed = await client.exports.flush(name, { signal: context.signal, deadlineMs }).catch((error: unknown) => {
     if (isLogboomError(error) || !context.io.interrupted.aborted) throw error;
     throw new CommandError('INTERRUPTED', 'interrupted: some records may not be exported yet');
@@ -225,10 +212,10 @@ Examples:
   logboom export delete lake
 `;
 
-const remove: Action = async (client, context, name, command) => {
+const remove: ExportAction<AskOptions> = async (client, context, [name], options) => {
   const { topic, holdBytes, shards } = await client.exports.describe(name, { signal: context.signal });
   const ended = holdBytes === 0 ? [] : [{ topic, from: shards, bytes: 0 }];
-  const notes = await prepareRelease(client, context, command.opts<AskOptions>(), ended);
+  const notes = await prepareRelease(client, context, options, ended);
   await client.exports.delete(name, { signal: context.signal });
   await printResult(context, { name }, `deleted export ${name}; its files are kept`);
   for (const note of notes) context.note(note);

@@ -1,6 +1,6 @@
 /** Implements `tail` and `read --follow`. */
 import type { TailPage } from '../../client/index.js';
-import { makeContext, type CommonOptions } from '../common/context.js';
+import { interruptionNotes, makeContext, type CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { inTermsOfFlags, readSourceOf, withReadingClient, type ShardOptions } from '../common/read-source.js';
 import { noRecordsText, RecordPrinter, type PrintOptions } from '../output/record-output.js';
@@ -56,8 +56,7 @@ export async function followStream(
         minLsn,
         stale,
         signal: context.signal,
-        onInterruption: (error) => context.note(context.messagePalette.yellow(`${error.message}; resuming`)),
-        onResumption: () => context.note(context.messagePalette.green('resumed')),
+        ...interruptionNotes(context),
       });
       for await (const page of pages) {
         await printer.print(page.recordCount > left ? [...page].slice(0, left) : page, page);

@@ -1,13 +1,8 @@
 import type { Command } from 'commander';
 import type { Owned } from '../../client/index.js';
 import { LogboomError } from '../../lib/base/errors.js';
-import {
-  makeContext,
-  withClient,
-  withCommonOptions,
-  type CommandContext,
-  type CommonOptions,
-} from '../common/context.js';
+import { withAction, type Action } from '../common/action.js';
+import type { CommandContext } from '../common/context.js';
 import { escapeControls, formatTable } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { examplesOf } from '../common/usage.js';
@@ -25,17 +20,7 @@ export function addOwnerCommands(program: Command, io: CommandIo): void {
     .alias('ls')
     .description('list the rules, exports and dashboards whose owner has left')
     .option('--all', 'also list those whose owner has not left');
-  withCommonOptions(listing, io, ['text', 'json'])
-    .addHelpText('after', examples('list', 'list --all -o json'))
-    .action((options: CommonOptions & { readonly all?: boolean }) =>
-      withClient(options, async ({ owners }) => {
-        const context = makeContext(io, options.output);
-        const items = (await owners.list({ signal: context.signal })).filter((item) => options.all ?? item.ownerLeft);
-        if (items.length > 0) await print(context, items);
-        else
-          context.note(options.all ? 'no rules, exports or dashboards' : 'no owner has left; --all lists the others');
-      }),
-    );
+  withAction(listing, io, examples('list', 'list --all -o json'), list);
 
   const changing = parent
     .command('change')
@@ -44,22 +29,26 @@ export function addOwnerCommands(program: Command, io: CommandIo): void {
     .argument('[new]', 'the name of a token, or else of a person (default: you)')
     .option('--kind <kind>', 'only rules, export, dashboard or search')
     .option('--name <name>', 'only what has this name');
-  withCommonOptions(changing, io, ['text', 'json'])
-    .addHelpText('after', examples('change old-ci ci', 'change old-ci --kind rules --name shop/errors'))
-    .action((old: string, newOwner: string | undefined, options: CommonOptions & { kind?: string; name?: string }) =>
-      withClient(options, async ({ owners }) => {
-        const context = makeContext(io, options.output);
-        const { kind, name } = options;
-        const items = await owners.change(old === '-' ? '' : old, { newOwner, kind, name, signal: context.signal });
-        if (items.length === 0)
-          throw new LogboomError(
-            'INVALID_ARGUMENT',
-            `${old} owns nothing that matches; see \`logboom owner list --all\``,
-          );
-        await print(context, items);
-      }),
-    );
+  withAction(changing, io, examples('change old-ci ci', 'change old-ci --kind rules --name shop/errors'), change);
 }
+
+const list: Action<{ readonly all?: boolean }> = async ({ owners }, context, _, options) => {
+  const items = (await owners.list({ signal: context.signal })).filter((item) => options.all ?? item.ownerLeft);
+  if (items.length > 0) await print(context, items);
+  else context.note(options.all ? 'no rules, exports or dashboards' : 'no owner has left; --all lists the others');
+};
+
+const change: Action<{ kind?: string; name?: string }> = async (
+  { owners },
+  context,
+  [old = '', newOwner],
+  { kind, name },
+) => {
+  const items = await owners.change(old === '-' ? '' : old, { newOwner, kind, name, signal: context.signal });
+  if (items.length === 0)
+    throw new LogboomError('INVALID_ARGUMENT', `${old} owns nothing that matches; see \`logboom owner list --all\``);
+  await print(context, items);
+};
 
 async function print(context: CommandContext, items: readonly Owned[]): Promise<void> {
   if (context.format === 'json') {

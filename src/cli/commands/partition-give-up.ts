@@ -1,8 +1,8 @@
 /** `partition give-up`: the way out when no copy of a segment is left. */
 import { Option, type Command } from 'commander';
 import type { GivenUpSegments } from '../../client/index.js';
-import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
-import type { CommonOptions } from '../common/context.js';
+import { withAction, type Action } from '../common/action.js';
+import { positiveArgument, toJsonLine, type CommonOptions } from '../common/context.js';
 import { CommandError } from '../common/failure.js';
 import { escapeControls, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
@@ -41,32 +41,26 @@ export function addGiveUp(partition: Command, io: CommandIo): void {
     .argument('<id>', 'number of the partition', positiveArgument)
     .addOption(segment)
     .option('-y, --yes', 'declare them lost, and do not only list them')
-    .option('--force', 'even if a node or the repository does not answer')
-    .addHelpText('after', help)
-    .action((id: number, options: GiveUpOptions) => giveUp(io, id, options));
-  withCommonOptions(command, io, ['text', 'json']);
+    .option('--force', 'even if a node or the repository does not answer');
+  withAction(command, io, help, giveUp);
 }
 
-async function giveUp(io: CommandIo, partition: number, options: GiveUpOptions): Promise<void> {
-  const context = makeContext(io, options.output);
+const giveUp: Action<GiveUpOptions, [number]> = async (client, context, [partition], options) => {
   const dryRun = options.yes !== true;
   const request = { segments: options.segment, dryRun, force: options.force, signal: context.signal };
-  await withClient(options, async (client) => {
-    const result = await client.cluster.giveUpSegments(partition, request);
-    const isJson = context.format === 'json';
-    await context.output.write(
-      isJson ? toJsonLine({ partition, dryRun, ...result }) : resultText(partition, result, dryRun),
-    );
-    if (dryRun && result.givenUp.length > 0)
-      context.note('nothing was declared lost: run the command again with --yes');
-    if (result.inDoubt.length === 0) return;
-    throw new CommandError(
-      'SEGMENT_UNAVAILABLE',
-      `${plural(result.inDoubt.length, 'segment')} may still have a copy`,
-      'Start the nodes that are down, and make the repository reachable. If they are gone for good, give --force.',
-    );
-  });
-}
+  const result = await client.cluster.giveUpSegments(partition, request);
+  const isJson = context.format === 'json';
+  await context.output.write(
+    isJson ? toJsonLine({ partition, dryRun, ...result }) : resultText(partition, result, dryRun),
+  );
+  if (dryRun && result.givenUp.length > 0) context.note('nothing was declared lost: run the command again with --yes');
+  if (result.inDoubt.length === 0) return;
+  throw new CommandError(
+    'SEGMENT_UNAVAILABLE',
+    `${plural(result.inDoubt.length, 'segment')} may still have a copy`,
+    'Start the nodes that are down, and make the repository reachable. If they are gone for good, give --force.',
+  );
+};
 
 function resultText(partition: number, result: GivenUpSegments, dryRun: boolean): string {
   const { givenUp, recovered, inDoubt, givenUpBefore } = result;

@@ -3,17 +3,20 @@ import { Option, type Command } from 'commander';
 import { timerMsMax } from '../../lib/async/deadlines.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { LogboomClient, PartitionInfo, Verification } from '../../client/index.js';
+import { withAction, type Action } from '../common/action.js';
 import { diagnoseAtNode, findingsText } from '../output/cluster-status.js';
 import {
   countArgument,
   durationArgument,
   makeContext,
   positiveArgument,
+  printResult,
   toJsonLine,
   withClient,
   withCommonOptions,
+  type CommandContext,
+  type CommonOptions,
 } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, describeFailure, failureJson, failureText, UsageError } from '../common/failure.js';
 import { formatBytes, formatCount, formatDuration, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
@@ -23,19 +26,18 @@ import { ProgressBar } from '../output/progress.js';
 import { addGiveUp } from './partition-give-up.js';
 import { addSalvage } from './salvage/command.js';
 
-export function addPartitionCommands(program: Command, io: CommandIo): void {
-  const partition = program
-    .command('partition')
-    .description('list, verify and move partitions, and transfer their leadership')
-    .addHelpText(
-      'after',
-      `
+const overview = `
 Examples:
   logboom partition list --watch
   logboom partition verify --all
   logboom partition transfer-leader 3 --to n2
-`,
-    );
+`;
+
+export function addPartitionCommands(program: Command, io: CommandIo): void {
+  const partition = program
+    .command('partition')
+    .description('list, verify and move partitions, and transfer their leadership')
+    .addHelpText('after', overview);
   addList(partition, io);
   addMove(partition, io);
   addVerify(partition, io);
@@ -49,6 +51,15 @@ interface MoveOptions extends CommonOptions {
   readonly to: number;
 }
 
+const moveHelp = `
+The new replica receives the log or a snapshot, and becomes a voter once it has
+caught up. The old replica is then removed. Appends and reads continue. \`logboom
+cluster status\` shows the progress.
+
+Examples:
+  logboom partition move 3 --from 1 --to 4
+`;
+
 function addMove(partition: Command, io: CommandIo): void {
   const node = (flags: string, description: string): Option =>
     new Option(flags, description).argParser(positiveArgument).makeOptionMandatory();
@@ -57,47 +68,24 @@ function addMove(partition: Command, io: CommandIo): void {
     .description('move a replica from one node to another')
     .argument('<id>', 'number of the partition', positiveArgument)
     .addOption(node('--from <node>', 'id of the node that has the replica'))
-    .addOption(node('--to <node>', 'id of a node without a replica of this partition'))
-    .addHelpText(
-      'after',
-      `
-The new replica receives the log or a snapshot, and becomes a voter once it has
-caught up. The old replica is then removed. Appends and reads continue. \`logboom
-cluster status\` shows the progress.
-
-Examples:
-  logboom partition move 3 --from 1 --to 4
-`,
-    )
-    .action((id: number, options: MoveOptions) =>
-      withMetadata(options, async (client) => {
-        const { output, format, signal } = makeContext(io, options.output);
-        const move = { partition: id, fromNode: options.from, toNode: options.to };
-        const placement = await client.cluster.movePartition(move, { signal });
-        const text = `partition ${id}: its replica on node ${options.from} moves to node ${options.to}\n`;
-        await output.write(format === 'json' ? toJsonLine(placement) : text);
-      }),
-    );
-  withCommonOptions(command, io, ['text', 'json']);
+    .addOption(node('--to <node>', 'id of a node without a replica of this partition'));
+  withAction(command, io, moveHelp, move, withMetadata);
 }
+
+const move: Action<MoveOptions, [number]> = async ({ cluster }, context, [id], { from, to }) => {
+  const placement = await cluster.movePartition(
+    { partition: id, fromNode: from, toNode: to },
+    { signal: context.signal },
+  );
+  await printResult(context, placement, `partition ${id}: its replica on node ${from} moves to node ${to}`);
+};
 
 interface ListOptions extends CommonOptions {
   readonly watch?: boolean;
   readonly interval: number;
 }
 
-function addList(partition: Command, io: CommandIo): void {
-  const command = partition
-    .command('list')
-    .alias('ls')
-    .description('list partitions, replicas and LSNs')
-    .option('-w, --watch', 'refresh until interrupted')
-    .addOption(
-      new Option('--interval <duration>', 'time between refreshes').argParser(durationArgument).default(1000, '1s'),
-    )
-    .addHelpText(
-      'after',
-      `
+const listHelp = `
 In a cluster, each line is one replica. The leader has the role "leader", and a
 replica whose node does not respond has "unreachable". Partition 0 holds the
 cluster's metadata. LAG is the number of committed entries that a replica has
@@ -110,15 +98,20 @@ Examples:
   logboom partition list
   logboom partition list --watch
   logboom partition list --output json | jq .id
-`,
-    )
-    .action((options: ListOptions) =>
-      withClient(options, (client) => {
-        const context = makeContext(io, options.output);
-        return options.watch ? watchList(context, client, options) : printList(context, client);
-      }),
+`;
+
+function addList(partition: Command, io: CommandIo): void {
+  const command = partition
+    .command('list')
+    .alias('ls')
+    .description('list partitions, replicas and LSNs')
+    .option('-w, --watch', 'refresh until interrupted')
+    .addOption(
+      new Option('--interval <duration>', 'time between refreshes').argParser(durationArgument).default(1000, '1s'),
     );
-  withCommonOptions(command, io, ['text', 'json']);
+  withAction(command, io, listHelp, (client, context, _, options: ListOptions) =>
+    options.watch ? watchList(context, client, options) : printList(context, client),
+  );
 }
 
 async function printList(context: CommandContext, client: LogboomClient): Promise<void> {
@@ -156,15 +149,7 @@ async function watchList(context: CommandContext, client: LogboomClient, { inter
   }
 }
 
-function addVerify(partition: Command, io: CommandIo): void {
-  const command = partition
-    .command('verify')
-    .description('verify the checksum of every value of every replica')
-    .argument('[id]', 'number of the partition; 0 is the metadata of the cluster', countArgument)
-    .option('--all', 'every partition')
-    .addHelpText(
-      'after',
-      `
+const verifyHelp = `
 In a cluster, you can connect to any node; each replica is verified on its own
 node. Exits with code 1 if data is corrupt or could not be read. Appends and
 reads continue.
@@ -172,10 +157,17 @@ reads continue.
 Examples:
   logboom partition verify 3
   logboom partition verify --all
-`,
-    )
+`;
+
+function addVerify(partition: Command, io: CommandIo): void {
+  const command = partition
+    .command('verify')
+    .description('verify the checksum of every value of every replica')
+    .argument('[id]', 'number of the partition; 0 is the metadata of the cluster', countArgument)
+    .option('--all', 'every partition')
+    .addHelpText('after', verifyHelp)
     .action((id: number | undefined, options: CommonOptions & { all?: boolean }) => verify(io, id, options));
-  withCommonOptions(command, io, ['text', 'json']);
+  withCommonOptions(command, io);
 }
 
 async function verify(
@@ -230,18 +222,14 @@ async function verifyOne(context: CommandContext, client: LogboomClient, replica
   const { partition, node } = replica;
   let state = { records: 0, bytes: 0, totalBytes: undefined as number | undefined };
   const progress = new ProgressBar(context.io.stderr, () => state);
-  if (context.format === 'text') progress.start();
-  let result: Verification;
-  try {
-    result = await client.cluster.verifyPartition(partition, {
+  const verifying = (): Promise<Verification> =>
+    client.cluster.verifyPartition(partition, {
       node,
       signal: context.signal,
       onProgress: ({ values, bytes, totalBytes }) =>
         (state = { records: values, bytes, totalBytes: totalBytes || undefined }),
     });
-  } finally {
-    progress.stop();
-  }
+  const result = await progress.during(verifying, context.format === 'text');
   const { values, segments, bytes, digest, appliedLsn, damaged } = result;
   if (context.format === 'json') {
     await context.output.write(toJsonLine({ partition, node, values, segments, bytes, digest, appliedLsn, damaged }));
@@ -261,15 +249,7 @@ interface TransferOptions extends CommonOptions {
   readonly to?: string;
 }
 
-function addTransfer(partition: Command, io: CommandIo): void {
-  const command = partition
-    .command('transfer-leader')
-    .description("transfer a partition's leadership to another node")
-    .argument('<id>', 'number of the partition', countArgument)
-    .option('--to <node>', 'id or name of the new leader; by default the most up-to-date replica')
-    .addHelpText(
-      'after',
-      `
+const transferHelp = `
 Returns when the new leader has taken over. Appends in flight finish first, and
 new ones wait for the new leader. None fails.
 
@@ -279,31 +259,33 @@ becomes unfit to lead, is drained or restarts.
 Examples:
   logboom partition transfer-leader 3
   logboom partition transfer-leader 3 --to n2
-`,
-    )
-    .action((id: number, options: TransferOptions) => transfer(io, id, options));
-  withCommonOptions(command, io, ['text', 'json']);
+`;
+
+function addTransfer(partition: Command, io: CommandIo): void {
+  const command = partition
+    .command('transfer-leader')
+    .description("transfer a partition's leadership to another node")
+    .argument('<id>', 'number of the partition', countArgument)
+    .option('--to <node>', 'id or name of the new leader; by default the most up-to-date replica');
+  withAction(command, io, transferHelp, transfer);
 }
 
-async function transfer(io: CommandIo, partition: number, options: TransferOptions): Promise<void> {
-  const context = makeContext(io, options.output);
+const transfer: Action<TransferOptions, [number]> = async (client, context, [partition], options) => {
   const { signal, palette } = context;
-  await withClient(options, async (client) => {
-    const { nodes } = await client.cluster.describe({ signal, ownView: true });
-    const node = options.to === undefined ? undefined : nodeNamed(options.to, nodes);
-    const startedMs = performance.now();
-    const outcome = await client.cluster.transferLeadership(partition, { node, signal });
-    const tookMs = Math.round(performance.now() - startedMs);
-    if (context.format === 'json') return context.output.write(toJsonLine({ partition, ...outcome, tookMs }));
-    const nameOf = (id: number): string => nodes.find((known) => known.id === id)?.name ?? `node ${id}`;
-    const { node: leader, formerNode, term } = outcome;
-    const what =
-      leader === formerNode
-        ? `${nameOf(leader)} is already the leader`
-        : `${palette.green(nameOf(leader))} took over as leader from ${nameOf(formerNode)} in ${tookMs} ms`;
-    await context.output.write(`partition ${partition}: ${what}, term ${term}\n${outlookOf(outcome)}\n`);
-  });
-}
+  const { nodes } = await client.cluster.describe({ signal, ownView: true });
+  const node = options.to === undefined ? undefined : nodeNamed(options.to, nodes);
+  const startedMs = performance.now();
+  const outcome = await client.cluster.transferLeadership(partition, { node, signal });
+  const tookMs = Math.round(performance.now() - startedMs);
+  if (context.format === 'json') return context.output.write(toJsonLine({ partition, ...outcome, tookMs }));
+  const nameOf = (id: number): string => nodes.find((known) => known.id === id)?.name ?? `node ${id}`;
+  const { node: leader, formerNode, term } = outcome;
+  const what =
+    leader === formerNode
+      ? `${nameOf(leader)} is already the leader`
+      : `${palette.green(nameOf(leader))} took over as leader from ${nameOf(formerNode)} in ${tookMs} ms`;
+  await context.output.write(`partition ${partition}: ${what}, term ${term}\n${outlookOf(outcome)}\n`);
+};
 
 function outlookOf({ holdMs, unfitCause }: { readonly holdMs: number; readonly unfitCause: string }): string {
   if (unfitCause !== '')

@@ -1,34 +1,14 @@
 /** `logboom pipeline` manages the pipelines that agents get from the server. */
 import { Option, type Command } from 'commander';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
-import type { LogboomClient, PipelineChange, PipelineDefinition, PipelineInfo } from '../../client/index.js';
-import { asData, makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
+import type { PipelineChange, PipelineDefinition, PipelineInfo } from '../../client/index.js';
+import { withAction, type Action } from '../common/action.js';
+import { asData, jsonOption, positiveArgument, toJsonLine, type CommandContext } from '../common/context.js';
 import { setHint } from '../common/failure.js';
 import { readFileArgument } from '../common/file-argument.js';
 import { escapeControls, escapeQuotedControls, formatTable, formatTime } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { examplesOf } from '../common/usage.js';
-
-interface PipelineOptions extends CommonOptions {
-  readonly dryRun?: boolean;
-  readonly history?: boolean;
-  readonly version?: number;
-  readonly to?: number;
-}
-
-type Action<Argument, More = object> = (
-  client: LogboomClient,
-  context: CommandContext,
-  argument: Argument,
-  options: PipelineOptions & More,
-) => Promise<void>;
-
-/** Adds the common options and `--json`. */
-export function withJsonOption(command: Command, io: CommandIo): Command {
-  const json = new Option('--json', 'the same as --output json').implies({ output: 'json' });
-  return withCommonOptions(command, io, ['text', 'json']).addOption(json);
-}
 
 const pipelineHelp = `
 An agent that names a group (logboom agent --group web) runs the pipelines
@@ -66,15 +46,8 @@ export function addPipelineCommands(program: Command, io: CommandIo): void {
     .command('pipeline')
     .description('apply, list, show, delete and roll back the pipelines of agents')
     .addHelpText('after', pipelineHelp);
-  const finish = <Argument, More>(command: Command, action: Action<Argument, More>, help: string): void => {
-    withJsonOption(command, io)
-      .addHelpText('after', help)
-      .action(() => {
-        const options = command.opts<PipelineOptions & More>();
-        const [argument] = command.args as [Argument];
-        return withClient(options, (client) => action(client, makeContext(io, options.output), argument, options));
-      });
-  };
+  const finish = <Options, Args>(command: Command, action: Action<Options, Args>, help: string): Command =>
+    withAction(command, io, help, action).addOption(jsonOption());
   const named = (name: string, description: string): Command =>
     pipeline.command(name).description(description).argument('<name>', 'name of the pipeline');
   const addGroups = (text: string, before: string[] = []): string[] => [...before, ...text.split(/\s*,\s*/)];
@@ -102,7 +75,12 @@ export function addPipelineCommands(program: Command, io: CommandIo): void {
   finish(rollingBack, rollback, examples('rollback nginx', 'rollback nginx --to 2'));
 }
 
-const apply: Action<string, { group?: string[] }> = async (client, context, file, { group, dryRun }) => {
+const apply: Action<{ group?: string[]; dryRun?: boolean }, [string]> = async (
+  client,
+  context,
+  [file],
+  { group, dryRun },
+) => {
   // The import is lazy, because the help does not need YAML.
   const { parseCentralFile } = await import('../../server/pipelines/central-file.js');
   const { io, signal } = context;
@@ -119,7 +97,7 @@ const apply: Action<string, { group?: string[] }> = async (client, context, file
   }
 };
 
-const list: Action<undefined, { group?: string }> = async (client, context, _, { group }) => {
+const list: Action<{ group?: string }> = async (client, context, _, { group }) => {
   const pipelines = await client.pipelines.list({ group, signal: context.signal });
   if (pipelines.length === 0) context.note('no pipelines; see `logboom pipeline apply --help`');
   await printTable(context, pipelines, ['NAME', 'VERSION', 'GROUPS', 'TOPIC', 'CHANGED'], (info) => [
@@ -131,7 +109,12 @@ const list: Action<undefined, { group?: string }> = async (client, context, _, {
   ]);
 };
 
-const show: Action<string> = async (client, context, name, { history, version }) => {
+const show: Action<{ history?: boolean; version?: number }, [string]> = async (
+  client,
+  context,
+  [name],
+  { history, version },
+) => {
   const versions = await client.pipelines.history(name, { signal: context.signal });
   if (history) {
     return printTable(context, versions, ['VERSION', 'TIME', 'BY', 'GROUPS', 'CHANGE'], (info) => [
@@ -156,12 +139,12 @@ const show: Action<string> = async (client, context, name, { history, version })
   await context.output.write(`${text}\n`);
 };
 
-const remove: Action<string> = async (client, context, name) => {
+const remove: Action<object, [string]> = async (client, context, [name]) => {
   const deletion = await client.pipelines.delete(name, { signal: context.signal });
   await print(context, deletion, `deleted pipeline ${name}; \`logboom pipeline rollback ${name}\` brings it back`);
 };
 
-const rollback: Action<string> = async (client, context, name, { to }) => {
+const rollback: Action<{ to?: number }, [string]> = async (client, context, [name], { to }) => {
   const change = await client.pipelines.rollback(name, { version: to, signal: context.signal });
   await print(context, change, changeText(change, false));
 };

@@ -3,9 +3,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Option, type Command } from 'commander';
 import type { LogboomClient, OutdatedSegments } from '../../client/index.js';
 import { isLogboomError } from '../../lib/base/errors.js';
+import { withAction, type Action } from '../common/action.js';
 import { ask, canAsk } from '../common/ask.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
+import { toJsonLine, type CommandContext, type CommonOptions } from '../common/context.js';
 import { CommandError, setHint } from '../common/failure.js';
 import { escapeControls, formatBytes, formatTable, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
@@ -53,20 +53,11 @@ export function addReindexCommand(program: Command, io: CommandIo): void {
     .description('give the history of an earlier release the newest search index')
     .argument('[topics...]', 'only these topics: names or globs')
     .option('-y, --yes', 'do not ask')
-    .addOption(new Option('--dry-run', 'only show what it would fetch and store').conflicts('yes'))
-    .addHelpText('after', help)
-    .action((topics: string[], options: ReindexOptions) =>
-      withClient(options, (client) => reindex(makeContext(io, options.output), client, topics, options)),
-    );
-  withCommonOptions(command, io, ['text', 'json']);
+    .addOption(new Option('--dry-run', 'only show what it would fetch and store').conflicts('yes'));
+  withAction(command, io, help, reindex);
 }
 
-async function reindex(
-  context: CommandContext,
-  client: LogboomClient,
-  topics: readonly string[],
-  { yes = false, dryRun = false }: ReindexOptions,
-): Promise<void> {
+const reindex: Action<ReindexOptions> = async (client, context, topics, { yes = false, dryRun = false }) => {
   const { io, output } = context;
   const plan = await planOf(context, client, await topicsOf(context, client, topics));
   const { outdated } = plan;
@@ -88,7 +79,7 @@ async function reindex(
     `${plural(failed.length, 'segment')} could not be reindexed`,
     'They stay as they were. Mend what `logboom status` reports, and run the command again.',
   );
-}
+};
 
 /** A mistyped name, or a glob without a match, must not pass for a topic that has nothing to do. */
 async function topicsOf(context: CommandContext, client: LogboomClient, given: readonly string[]): Promise<string[]> {

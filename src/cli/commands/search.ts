@@ -8,8 +8,8 @@ import {
   positiveArgument,
   timeArgument,
   withCommonOptions,
+  type CommonOptions,
 } from '../common/context.js';
-import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { NameArgument } from '../common/name-arguments.js';
 import type { PatternsOptions } from '../patterns/run-patterns.js';

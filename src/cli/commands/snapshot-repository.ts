@@ -4,12 +4,14 @@ import { Option, type Command } from 'commander';
 import {
   countArgument,
   makeContext,
+  outputOption,
   repeatedArgument,
   sizeArgument,
   timeArgument,
   toJsonLine,
+  type CommandContext,
+  type OutputFormat,
 } from '../common/context.js';
-import type { CommandContext, OutputFormat } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { formatBytes, formatCount, formatTime, plural } from '../common/format.js';
@@ -49,16 +51,12 @@ interface RepositoryOptions {
 }
 
 function withRepositoryOptions(command: Command, io: CommandIo): Command {
-  const wanted = io.env['LOGBOOM_OUTPUT'];
-  const output = new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
-    .choices(['text', 'json'])
-    .default(wanted === 'json' ? 'json' : 'text');
   return command
     .option('--config <file>', 'configuration file of a node (default: LOGBOOM_CONFIG)')
     .option('--repository <url>', 'the repository (default: snapshots.repository of the configuration)')
     .option('--snapshots-repository <url>', 'the same as --repository')
     .option('--cluster <id>', 'id of the cluster; required if the repository holds several')
-    .addOption(output);
+    .addOption(outputOption(io));
 }
 
 const repositoryOf = (options: RepositoryOptions): string | undefined =>
@@ -70,7 +68,7 @@ const configPathOf = (io: CommandIo, { config }: RepositoryOptions): string | un
 const progressNoteMs = 10_000;
 
 /** Runs `work`, and shows a progress line. Without a terminal, a line is added now and then. */
-async function withProgress<Result>(
+function withProgress<Result>(
   context: CommandContext,
   work: (report: (progress: SnapshotProgress) => void, line: ProgressBar) => Promise<Result>,
 ): Promise<Result> {
@@ -79,31 +77,17 @@ async function withProgress<Result>(
   let notedMs = startedMs;
   let state: ProgressBarState = { bytes: 0, totalBytes: undefined };
   const line = new ProgressBar(io.stderr, () => state);
-  if (format === 'text') line.start();
-  try {
-    return await work(({ bytesDone, bytesTotal }) => {
-      state = { bytes: bytesDone, totalBytes: bytesTotal || undefined };
-      const nowMs = performance.now();
-      if (format !== 'text' || io.stderr.isTTY === true || nowMs < notedMs + progressNoteMs) return;
-      notedMs = nowMs;
-      context.note(progressLine(state, nowMs - startedMs, 80));
-    }, line);
-  } finally {
-    line.stop();
-  }
+  const report = ({ bytesDone, bytesTotal }: SnapshotProgress): void => {
+    state = { bytes: bytesDone, totalBytes: bytesTotal || undefined };
+    const nowMs = performance.now();
+    if (format !== 'text' || io.stderr.isTTY === true || nowMs < notedMs + progressNoteMs) return;
+    notedMs = nowMs;
+    context.note(progressLine(state, nowMs - startedMs, 80));
+  };
+  return line.during(() => work(report, line), format === 'text');
 }
 
-export function addVerifyCommand(snapshot: Command, io: CommandIo): void {
-  const command = snapshot
-    .command('verify')
-    .description('read a whole repository and verify every checksum')
-    .argument('[partition]', 'number of the partition; all if omitted', countArgument)
-    .option('--remove-damaged', 'delete corrupt objects, so that no later snapshot reuses them')
-    .option('--partitions <n>', 'number of partitions, if there is no snapshot of partition 0', countArgument)
-    .addOption(new Option('--bytes-per-second <size>', 'limit the read rate').argParser(sizeArgument))
-    .addHelpText(
-      'after',
-      `
+const verifyHelp = `
 Reads the manifests, the confirmations and every referenced chunk and segment
 directly from the repository. No node is contacted, and the cluster can keep
 running. Credentials come from the environment, as they do for a node.
@@ -118,8 +102,17 @@ Examples:
   logboom snapshot verify --config /etc/logboom.yaml
   logboom snapshot verify --repository s3://bucket/prefix?region=eu-west-1
   logboom snapshot verify --repository /mnt/snapshots -o json | jq .problems
-`,
-    )
+`;
+
+export function addVerifyCommand(snapshot: Command, io: CommandIo): void {
+  const command = snapshot
+    .command('verify')
+    .description('read a whole repository and verify every checksum')
+    .argument('[partition]', 'number of the partition; all if omitted', countArgument)
+    .option('--remove-damaged', 'delete corrupt objects, so that no later snapshot reuses them')
+    .option('--partitions <n>', 'number of partitions, if there is no snapshot of partition 0', countArgument)
+    .addOption(new Option('--bytes-per-second <size>', 'limit the read rate').argParser(sizeArgument))
+    .addHelpText('after', verifyHelp)
     .action((partition: number | undefined, options: VerifyOptions) => verify(io, partition, options));
   withRepositoryOptions(command, io);
 }
@@ -272,22 +265,7 @@ function verificationText(
   return `${lines.join('\n')}\n`;
 }
 
-export function addRestoreCommand(snapshot: Command, io: CommandIo): void {
-  const command = snapshot
-    .command('restore')
-    .description('make a new cluster from the repository and surviving data directories')
-    .option('--join <cluster>', "restore a further node of this new cluster; the first node's restore prints the id")
-    .option('--survivor <dir>', 'data directory of a stopped node, which is only read; repeatable', repeatedArgument)
-    .option('--trust <dir>', 'the survivor whose state counts where it is disputed or has diverged')
-    .option('--before <time>', 'take the newest snapshots from before this time, or this long ago', timeArgument)
-    .option('--allow-missing', 'declare damaged segments and partitions without a snapshot lost')
-    .option('--without <manifest...>', 'snapshots to exclude')
-    .option('--dry-run', 'only show what would be restored')
-    .allowUnknownOption()
-    .allowExcessArguments()
-    .addHelpText(
-      'after',
-      `
+const restoreHelp = `
 Reads the node's configuration as \`logboom server\` does, including flags and
 variables, and fills its data directory, which must be absent or empty. The node
 must not be running.
@@ -313,8 +291,22 @@ Examples:
   logboom snapshot restore --config /etc/logboom.yaml --survivor /mnt/node-3
   logboom snapshot restore --config /etc/logboom.yaml --before 2h
   logboom snapshot restore --config /etc/logboom.yaml --join 0a1b2c3d4e5f60
-`,
-    )
+`;
+
+export function addRestoreCommand(snapshot: Command, io: CommandIo): void {
+  const command = snapshot
+    .command('restore')
+    .description('make a new cluster from the repository and surviving data directories')
+    .option('--join <cluster>', "restore a further node of this new cluster; the first node's restore prints the id")
+    .option('--survivor <dir>', 'data directory of a stopped node, which is only read; repeatable', repeatedArgument)
+    .option('--trust <dir>', 'the survivor whose state counts where it is disputed or has diverged')
+    .option('--before <time>', 'take the newest snapshots from before this time, or this long ago', timeArgument)
+    .option('--allow-missing', 'declare damaged segments and partitions without a snapshot lost')
+    .option('--without <manifest...>', 'snapshots to exclude')
+    .option('--dry-run', 'only show what would be restored')
+    .allowUnknownOption()
+    .allowExcessArguments()
+    .addHelpText('after', restoreHelp)
     .action((options: RestoreCommandOptions, command: Command) => restore(io, options, command.args));
   withRepositoryOptions(command, io);
 }

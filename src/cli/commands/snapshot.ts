@@ -2,8 +2,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { LogboomClient } from '../../client/index.js';
-import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
+import { withAction, type Action } from '../common/action.js';
+import {
+  countArgument,
+  makeContext,
+  toJsonLine,
+  withClient,
+  withCommonOptions,
+  type CommandContext,
+  type CommonOptions,
+} from '../common/context.js';
 import { CommandError, describeFailure, failureJson, UsageError } from '../common/failure.js';
 import { formatCount, formatDuration, formatTable, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
@@ -13,19 +21,18 @@ import { addRestoreCommand, addVerifyCommand } from './snapshot-repository.js';
 /** The other nodes learn of a fork a moment after the metadata leader. */
 const forkSpreadMs = 500;
 
-export function addSnapshotCommands(program: Command, io: CommandIo): void {
-  const snapshot = program
-    .command('snapshot')
-    .description('create, list, verify and restore snapshots')
-    .addHelpText(
-      'after',
-      `
+const overview = `
 Examples:
   logboom snapshot create --all
   logboom snapshot list
   logboom snapshot verify --config /etc/logboom.yaml
-`,
-    );
+`;
+
+export function addSnapshotCommands(program: Command, io: CommandIo): void {
+  const snapshot = program
+    .command('snapshot')
+    .description('create, list, verify and restore snapshots')
+    .addHelpText('after', overview);
   addCreate(snapshot, io);
   addList(snapshot, io);
   addAdopt(snapshot, io);
@@ -38,15 +45,7 @@ interface SelectOptions extends CommonOptions {
   readonly all?: boolean;
 }
 
-function addCreate(snapshot: Command, io: CommandIo): void {
-  const command = snapshot
-    .command('create')
-    .description('take a snapshot of a partition')
-    .argument('[partition]', 'number of the partition; 0 is the metadata of a cluster', countArgument)
-    .option('--all', 'every partition, one after another')
-    .addHelpText(
-      'after',
-      `
+const createHelp = `
 Returns when the snapshot is complete in the repository, confirmed by a quorum
 of replicas, and committed. It has every record that was acknowledged before the
 command began. Only new data is uploaded. Appends and reads continue and have
@@ -60,10 +59,17 @@ Examples:
   logboom snapshot create 3
   logboom snapshot create --all
   logboom snapshot create --all --output json | jq .archived_lsn
-`,
-    )
+`;
+
+function addCreate(snapshot: Command, io: CommandIo): void {
+  const command = snapshot
+    .command('create')
+    .description('take a snapshot of a partition')
+    .argument('[partition]', 'number of the partition; 0 is the metadata of a cluster', countArgument)
+    .option('--all', 'every partition, one after another')
+    .addHelpText('after', createHelp)
     .action((id: number | undefined, options: SelectOptions) => create(io, id, options));
-  withCommonOptions(command, io, ['text', 'json']);
+  withCommonOptions(command, io);
 }
 
 async function create(io: CommandIo, id: number | undefined, options: SelectOptions): Promise<void> {
@@ -125,22 +131,12 @@ async function createOne(context: CommandContext, client: LogboomClient, partiti
     client.cluster.createSnapshot(partition, { signal: context.signal }),
   );
   const tookMs = Math.round(performance.now() - startedMs);
-  if (context.format === 'json') {
-    await context.output.write(toJsonLine({ partition, archivedLsn, manifest, tookMs }));
-    return;
-  }
+  if (context.format === 'json') return context.output.write(toJsonLine({ partition, archivedLsn, manifest, tookMs }));
   const what = `archived up to LSN ${formatCount(archivedLsn)} in ${formatDuration(tookMs)}`;
   await context.output.write(`partition ${partition}: ${context.palette.green('ok')}, ${what}, ${manifest}\n`);
 }
 
-function addAdopt(snapshot: Command, io: CommandIo): void {
-  const command = snapshot
-    .command('adopt-repository')
-    .description('use the repository that the nodes see now, after a move or a loss')
-    .option('--allow-empty', 'even if it has no snapshot of this cluster')
-    .addHelpText(
-      'after',
-      `
+const adoptHelp = `
 A cluster writes only to the repository that it has pinned. Run this when all
 nodes have the new location, and then take snapshots. Do not run it if the old
 repository is merely not mounted: mount it, and the nodes resume by themselves.
@@ -148,35 +144,31 @@ repository is merely not mounted: mount it, and the nodes resume by themselves.
 Examples:
   logboom snapshot adopt-repository && logboom snapshot create --all
   logboom snapshot adopt-repository --allow-empty
-`,
-    )
-    .action((options: AdoptOptions) => adopt(io, options));
-  withCommonOptions(command, io, ['text', 'json']);
+`;
+
+function addAdopt(snapshot: Command, io: CommandIo): void {
+  const command = snapshot
+    .command('adopt-repository')
+    .description('use the repository that the nodes see now, after a move or a loss')
+    .option('--allow-empty', 'even if it has no snapshot of this cluster');
+  withAction(command, io, adoptHelp, adopt);
 }
 
 interface AdoptOptions extends CommonOptions {
   readonly allowEmpty?: boolean;
 }
 
-async function adopt(io: CommandIo, options: AdoptOptions): Promise<void> {
-  const { signal, format, output } = makeContext(io, options.output);
-  await withClient(options, async (client) => {
-    const adopted = await client.cluster.adoptRepository({ signal, allowEmpty: options.allowEmpty });
-    const { repositoryId, previousRepositoryId } = adopted;
-    if (format === 'json') await output.write(toJsonLine({ repositoryId, previousRepositoryId }));
-    else if (repositoryId === previousRepositoryId)
-      await output.write(`the cluster uses repository ${repositoryId} already\n`);
-    else await output.write(`the cluster uses repository ${repositoryId} now; run \`logboom snapshot create --all\`\n`);
-  });
-}
+const adopt: Action<AdoptOptions> = async (client, context, _, options) => {
+  const { signal, format, output } = context;
+  const adopted = await client.cluster.adoptRepository({ signal, allowEmpty: options.allowEmpty });
+  const { repositoryId, previousRepositoryId } = adopted;
+  if (format === 'json') await output.write(toJsonLine({ repositoryId, previousRepositoryId }));
+  else if (repositoryId === previousRepositoryId)
+    await output.write(`the cluster uses repository ${repositoryId} already\n`);
+  else await output.write(`the cluster uses repository ${repositoryId} now; run \`logboom snapshot create --all\`\n`);
+};
 
-function addFork(snapshot: Command, io: CommandIo): void {
-  const command = snapshot
-    .command('fork')
-    .description('give a backup that was put back, or a clone, a history of its own')
-    .addHelpText(
-      'after',
-      `
+const forkHelp = `
 Moves this copy of the cluster to a new prefix in the repository, and takes a
 snapshot of every partition there. That copies the history which has left the
 disks, so it may take long. Appends and reads continue, and the old prefix is
@@ -190,10 +182,15 @@ after its start.
 
 Examples:
   logboom snapshot fork
-`,
-    )
+`;
+
+function addFork(snapshot: Command, io: CommandIo): void {
+  const command = snapshot
+    .command('fork')
+    .description('give a backup that was put back, or a clone, a history of its own')
+    .addHelpText('after', forkHelp)
     .action((options: CommonOptions) => fork(io, options));
-  withCommonOptions(command, io, ['text', 'json']);
+  withCommonOptions(command, io);
 }
 
 async function fork(io: CommandIo, options: CommonOptions): Promise<void> {
@@ -224,16 +221,7 @@ async function recoverLost(context: CommandContext, client: LogboomClient): Prom
   }
 }
 
-function addList(snapshot: Command, io: CommandIo): void {
-  const command = snapshot
-    .command('list')
-    .alias('ls')
-    .description('list the snapshots in the repository')
-    .argument('[partition]', 'number of the partition; all if omitted', countArgument)
-    .option('--all', 'every partition, which is the default')
-    .addHelpText(
-      'after',
-      `
+const listHelp = `
 Lists the newest first. "archived" marks the snapshot that the partition relies
 on: it was read back and confirmed by a quorum. Newer ones may have been left
 unconfirmed by a failed leader. Older ones are kept for a day, so that a
@@ -243,10 +231,18 @@ Examples:
   logboom snapshot list
   logboom snapshot list 3
   logboom snapshot list --output json | jq 'select(.archived)'
-`,
-    )
+`;
+
+function addList(snapshot: Command, io: CommandIo): void {
+  const command = snapshot
+    .command('list')
+    .alias('ls')
+    .description('list the snapshots in the repository')
+    .argument('[partition]', 'number of the partition; all if omitted', countArgument)
+    .option('--all', 'every partition, which is the default')
+    .addHelpText('after', listHelp)
     .action((id: number | undefined, options: SelectOptions) => list(io, id, options));
-  withCommonOptions(command, io, ['text', 'json']);
+  withCommonOptions(command, io);
 }
 
 async function list(io: CommandIo, id: number | undefined, options: SelectOptions): Promise<void> {

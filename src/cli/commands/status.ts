@@ -2,9 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { ClusterInfo, Diagnosis, Growth, LogboomClient, StreamInfo } from '../../client/index.js';
 import { isAtCut, isBeyondCut } from '../../server/api/diagnosis/index.js';
+import { withAction, type Action } from '../common/action.js';
 import { diagnoseCluster, findingsText, oddNodesOf, requireReadable, verdictText } from '../output/cluster-status.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
+import { toJsonLine, type CommandContext, type CommonOptions } from '../common/context.js';
 import {
   formatBytes,
   formatCount,
@@ -13,8 +13,8 @@ import {
   formatTable,
   formatTime,
   plural,
+  type Palette,
 } from '../common/format.js';
-import type { Palette } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { growthOf, growthSections } from '../output/growth-view.js';
 import { partitionTable } from '../output/partition-view.js';
@@ -49,32 +49,27 @@ export function addStatusCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('status')
     .description('show health, topics, disk space and the recovery point')
-    .option('-v, --verbose', 'also show partitions with their LSNs, and each shard')
-    .addHelpText('after', examples)
-    .action((options: StatusOptions) => status(io, options));
-  withCommonOptions(command, io, ['text', 'json']);
+    .option('-v, --verbose', 'also show partitions with their LSNs, and each shard');
+  withAction(command, io, examples, status);
 }
 
-async function status(io: CommandIo, options: StatusOptions): Promise<void> {
-  const context = makeContext(io, options.output);
-  await withClient(options, async (client) => {
-    const { signal } = context;
-    const diagnosing = diagnoseCluster(client, options, signal);
-    const listed = new AbortController();
-    const listing = AbortSignal.any([signal, listed.signal]);
-    const [diagnosis, streams, growth] = await Promise.all([
-      diagnosing,
-      Promise.race([streamsOf(client, listing), giveUpAtCut(diagnosing, listing)]).finally(() => listed.abort()),
-      growthOf(client, signal),
-    ]);
-    if (options.output === 'json') {
-      const { cluster, partitions, findings } = diagnosis;
-      const ofStreams = typeof streams === 'string' ? { streamsProblem: streams } : { streams };
-      await context.output.write(toJsonLine({ ...cluster, partitions, findings, ...ofStreams, growth }));
-    } else await context.output.write(statusText(context, diagnosis, streams, growth, options));
-    requireReadable(diagnosis);
-  });
-}
+const status: Action<StatusOptions> = async (client, context, _, options) => {
+  const { signal } = context;
+  const diagnosing = diagnoseCluster(client, options, signal);
+  const listed = new AbortController();
+  const listing = AbortSignal.any([signal, listed.signal]);
+  const [diagnosis, streams, growth] = await Promise.all([
+    diagnosing,
+    Promise.race([streamsOf(client, listing), giveUpAtCut(diagnosing, listing)]).finally(() => listed.abort()),
+    growthOf(client, signal),
+  ]);
+  if (options.output === 'json') {
+    const { cluster, partitions, findings } = diagnosis;
+    const ofStreams = typeof streams === 'string' ? { streamsProblem: streams } : { streams };
+    await context.output.write(toJsonLine({ ...cluster, partitions, findings, ...ofStreams, growth }));
+  } else await context.output.write(statusText(context, diagnosis, streams, growth, options));
+  requireReadable(diagnosis);
+};
 
 /**
  * Returns all streams, or the reason why they cannot be listed. When a partition has no leader, the rest of the status

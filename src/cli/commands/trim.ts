@@ -5,11 +5,13 @@ import {
   explainTrim,
   heldInGroup,
   withoutRepository,
+  type HeldReason,
+  type ReplicaBehind,
+  type TrimExplanation,
 } from '../../server/api/diagnosis/trim-explanation.js';
-import type { HeldReason, ReplicaBehind, TrimExplanation } from '../../server/api/diagnosis/trim-explanation.js';
 import type { ClusterInfo, LogboomClient, PartitionInfo } from '../../client/index.js';
-import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
+import { withAction, type Action } from '../common/action.js';
+import { countArgument, toJsonLine, type CommandContext } from '../common/context.js';
 import { CommandError } from '../common/failure.js';
 import { formatCount } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
@@ -43,49 +45,38 @@ export function addTrimCommands(program: Command, io: CommandIo): void {
     .description("trim a partition's Raft log, or explain what blocks trimming")
     .argument('<partition>', 'number of the partition', countArgument)
     .option('--dry-run', 'only show what would be done')
-    .enablePositionalOptions()
-    .addHelpText('after', examples)
-    .action((partition: number, options: CommonOptions & { dryRun?: boolean }) => runTrim(io, partition, options));
-  withCommonOptions(trim, io, ['text', 'json']);
+    .enablePositionalOptions();
+  withAction(trim, io, examples, runTrim);
   const explain = trim
     .command('explain')
     .description('show what blocks trimming, and what to do about it')
-    .argument('[partition]', 'number of the partition; all if omitted', countArgument)
-    .addHelpText('after', explainExamples)
-    .action((partition: number | undefined, options: CommonOptions) => runExplain(io, partition, options));
-  withCommonOptions(explain, io, ['text', 'json']);
+    .argument('[partition]', 'number of the partition; all if omitted', countArgument);
+  withAction(explain, io, explainExamples, runExplain);
 }
 
-async function runTrim(
-  io: CommandIo,
-  partition: number,
-  options: CommonOptions & { readonly dryRun?: boolean },
-): Promise<void> {
-  const context = makeContext(io, options.output);
+const runTrim: Action<{ readonly dryRun?: boolean }, [number]> = async (client, context, [partition], options) => {
   const dryRun = options.dryRun === true;
-  await withClient(options, async (client) => {
-    const outcome = await client.cluster.trim(partition, { dryRun, signal: context.signal });
-    const { trimPoint, archivedLsn, mode, heldBecause } = outcome;
-    const [{ nodes }, partitions] = await fetchCluster(client, context.signal);
-    const info = partitions.find(({ id }) => id === partition);
-    const held = heldInGroup(outcome.holds, heldBecause, info);
-    const behind = info === undefined ? [] : cannotFollow(info, trimPoint);
-    if (context.format === 'json') {
-      const answer = { partition, dryRun, trimPoint, archivedLsn, mode, heldBecause, held, behind };
-      return context.output.write(toJsonLine(answer));
-    }
-    const dropped = trimPoint === 0 ? 'no entries' : `its entries up to ${formatCount(trimPoint)}`;
-    const archived =
-      archivedLsn > 0 ? `snapshots cover entries up to ${formatCount(archivedLsn)}` : 'there is no snapshot';
-    const rule = mode === 'persisted' ? "entries are dropped once this node's store has them on disk" : archived;
-    const verb = dryRun ? 'could drop' : behind.length > 0 ? 'will drop' : 'has dropped';
-    await context.output.write(
-      `partition ${partition}: the Raft log ${verb} ${dropped}; this deletes no records\n` +
-        `  ${rule} (trim.mode ${mode})\n`,
-    );
-    await context.output.write(`${heldText(held, context)}${behindText(behind, nodes, info)}`);
-  });
-}
+  const outcome = await client.cluster.trim(partition, { dryRun, signal: context.signal });
+  const { trimPoint, archivedLsn, mode, heldBecause } = outcome;
+  const [{ nodes }, partitions] = await fetchCluster(client, context.signal);
+  const info = partitions.find(({ id }) => id === partition);
+  const held = heldInGroup(outcome.holds, heldBecause, info);
+  const behind = info === undefined ? [] : cannotFollow(info, trimPoint);
+  if (context.format === 'json') {
+    const answer = { partition, dryRun, trimPoint, archivedLsn, mode, heldBecause, held, behind };
+    return context.output.write(toJsonLine(answer));
+  }
+  const dropped = trimPoint === 0 ? 'no entries' : `its entries up to ${formatCount(trimPoint)}`;
+  const archived =
+    archivedLsn > 0 ? `snapshots cover entries up to ${formatCount(archivedLsn)}` : 'there is no snapshot';
+  const rule = mode === 'persisted' ? "entries are dropped once this node's store has them on disk" : archived;
+  const verb = dryRun ? 'could drop' : behind.length > 0 ? 'will drop' : 'has dropped';
+  await context.output.write(
+    `partition ${partition}: the Raft log ${verb} ${dropped}; this deletes no records\n` +
+      `  ${rule} (trim.mode ${mode})\n`,
+  );
+  await context.output.write(`${heldText(held, context)}${behindText(behind, nodes, info)}`);
+};
 
 const fetchCluster = (
   { cluster }: LogboomClient,
@@ -93,20 +84,17 @@ const fetchCluster = (
 ): Promise<[ClusterInfo, readonly PartitionInfo[]]> =>
   Promise.all([cluster.describe({ signal }), cluster.partitions({ signal, withMetadata: true })]);
 
-async function runExplain(io: CommandIo, only: number | undefined, options: CommonOptions): Promise<void> {
-  const context = makeContext(io, options.output);
-  await withClient(options, async (client) => {
-    const [cluster, partitions] = await fetchCluster(client, context.signal);
-    const chosen = partitions.filter(({ id }) => only === undefined || id === only);
-    if (chosen.length === 0) throw new CommandError('PARTITION_NOT_FOUND', `there is no partition ${only}`);
-    const lacking = withoutRepository(cluster.nodes, partitions.map(leaderOf));
-    for (const partition of chosen) {
-      const explanation = explainTrim(partition, lacking);
-      if (context.format === 'json') await context.output.write(toJsonLine(explanation));
-      else await context.output.write(explanationText(explanation, partition, cluster, context));
-    }
-  });
-}
+const runExplain: Action<object, [number?]> = async (client, context, [only]) => {
+  const [cluster, partitions] = await fetchCluster(client, context.signal);
+  const chosen = partitions.filter(({ id }) => only === undefined || id === only);
+  if (chosen.length === 0) throw new CommandError('PARTITION_NOT_FOUND', `there is no partition ${only}`);
+  const lacking = withoutRepository(cluster.nodes, partitions.map(leaderOf));
+  for (const partition of chosen) {
+    const explanation = explainTrim(partition, lacking);
+    if (context.format === 'json') await context.output.write(toJsonLine(explanation));
+    else await context.output.write(explanationText(explanation, partition, cluster, context));
+  }
+};
 
 function explanationText(
   explanation: TrimExplanation,

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import { parseBytes, parseDurationMs, parseRate, type Quantity } from '../../lib/base/units.js';
 import type { ClientPorts } from '../../client/common/ports.js';
-import type { ClientOptions, CredentialOptions, LogboomClient } from '../../client/index.js';
+import type { ClientOptions, CredentialOptions, LogboomClient, TailOptions } from '../../client/index.js';
 import { parseRequestTime } from '../../lib/parsers/time/request-time.js';
 import { completeAddresses, defaultAddress } from './address.js';
 import { makePalette, type Palette } from './format.js';
@@ -46,20 +46,26 @@ export interface CommandContext {
   note(text: string): void;
 }
 
+const textOrJson: readonly OutputFormat[] = ['text', 'json'];
+
+export function outputOption({ env }: CommandIo, formats = textOrJson): Option {
+  return new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
+    .choices(formats)
+    .default(formats.find((format) => format === env['LOGBOOM_OUTPUT']) ?? 'text');
+}
+
+export const jsonOption = (): Option => new Option('--json', 'the same as --output json').implies({ output: 'json' });
+
 /** Adds `--address`, `--output`, `--deadline`, and the TLS and token options. */
-export function withCommonOptions(command: Command, io: CommandIo, formats: readonly OutputFormat[]): Command {
+export function withCommonOptions(command: Command, io: CommandIo, formats = textOrJson): Command {
   const address = new Option(
     '--address <host:port,...>',
     'node to connect to; further nodes are tried if it does not respond',
   ).default(io.env['LOGBOOM_ADDRESS'] || defaultAddress, `LOGBOOM_ADDRESS, or ${defaultAddress}`);
-  const wanted = io.env['LOGBOOM_OUTPUT'];
-  const output = new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
-    .choices(formats)
-    .default(formats.find((format) => format === wanted) ?? 'text');
   const deadline = new Option('--deadline <duration>', 'timeout for each call to the server')
     .argParser(durationArgument)
     .default(10_000, '10s');
-  return withCredentialOptions(command.addOption(address).addOption(output).addOption(deadline), io);
+  return withCredentialOptions(command.addOption(address).addOption(outputOption(io, formats)).addOption(deadline), io);
 }
 
 /** Returns `--deadline` only if the user gave it. Calls that may take long use this, and so have no default deadline. */
@@ -131,6 +137,17 @@ export function makeContext(io: CommandIo, format: OutputFormat): CommandContext
 export function warn({ io, format, messagePalette }: CommandContext, warning: string): void {
   io.stderr.write(format === 'json' ? toJsonLine({ warning }) : `${messagePalette.yellow(`warning: ${warning}`)}\n`);
 }
+
+/** Prints `value` as a line of JSON, or else `text` and a line feed. */
+export function printResult({ format, output }: CommandContext, value: object, text: string): Promise<void> {
+  return output.write(format === 'json' ? toJsonLine(value) : `${text}\n`);
+}
+
+/** Returns the callbacks with which a command that follows records says that it waits for the server. */
+export const interruptionNotes = (context: CommandContext): Pick<TailOptions, 'onInterruption' | 'onResumption'> => ({
+  onInterruption: (error) => context.note(context.messagePalette.yellow(`${error.message}; resuming`)),
+  onResumption: () => context.note(context.messagePalette.green('resumed')),
+});
 
 const optionsWithSignIn = new WeakSet<CommonOptions>();
 

@@ -1,7 +1,8 @@
 /** `--stale` of the commands that list, search and run SQL: the flag, its report, and the hints that offer it. */
-import { Option } from 'commander';
+import { Option, type Command } from 'commander';
 import type { LogboomClient, Staleness } from '../../client/index.js';
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
+import { withAction, type Action } from './action.js';
 import { quickRetry, toJsonLine, withClient, type CommonOptions } from './context.js';
 import { describeFailure, hasOwnHint, setHint } from './failure.js';
 import { formatCount, formatDuration } from './format.js';
@@ -108,4 +109,16 @@ export function stalenessText({ nodeId, maxAgeMs, missingPartitions, unappliedEn
 function ageText(ageMs: number): string {
   const unitMs = ageMs > 86_400_000 ? 3_600_000 : ageMs > 3_600_000 ? 60_000 : 1000;
   return formatDuration(Math.ceil(ageMs / unitMs) * unitMs);
+}
+
+/** Like {@link withAction}, for a command that takes `--stale`. */
+export function withQueryAction<Options, Args>(
+  command: Command,
+  io: CommandIo,
+  help: string,
+  action: Action<Options, Args>,
+): Command {
+  return withAction(command.addOption(staleOption()), io, help, action, (options, run) =>
+    withQueryClient(io, options, run),
+  );
 }

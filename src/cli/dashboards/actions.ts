@@ -7,20 +7,16 @@ import { readYamlDocuments } from '../../server/pipelines/yaml-file.js';
 import { describeView, readView, writtenView, type ViewName } from '../../services/dashboards/written.js';
 import { compileText } from '../../services/query/language/compile.js';
 import { printEscaped } from '../alerts/views.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
+import type { Action } from '../common/action.js';
+import type { CommandContext } from '../common/context.js';
 import { setHint } from '../common/failure.js';
 import { readFileArgument } from '../common/file-argument.js';
 import { escapeControls, escapeQuotedControls, formatTable, formatTime } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 
-type Action = (
-  client: LogboomClient,
-  context: CommandContext,
-  args: readonly string[],
-  options: CommonOptions & { readonly search?: boolean; readonly force?: boolean; readonly dryRun?: boolean },
-) => Promise<void>;
+type ViewAction = Action<{ readonly search?: boolean; readonly force?: boolean; readonly dryRun?: boolean }>;
 
-export const list: Action = async ({ views }, context) => {
+export const list: ViewAction = async ({ views }, context) => {
   const found = await views.list({ signal: context.signal });
   const rows = found.map(({ view, owner, changedBy, changedUnixMs }) =>
     [view.name, view.kind, owner || '-', formatTime(changedUnixMs), changedBy || '-'].map(escapeControls),
@@ -30,7 +26,7 @@ export const list: Action = async ({ views }, context) => {
   else await context.output.write(formatTable(['NAME', 'KIND', 'OWNER', 'CHANGED', 'BY'], rows, context.columns));
 };
 
-export const apply: Action = async ({ views }, context, files, { force, dryRun = false }) => {
+export const apply: ViewAction = async ({ views }, context, files, { force, dryRun = false }) => {
   const read = await readViewFiles(files, context.io);
   for (const change of await views.apply(read, { fromFile: true, force, dryRun, signal: context.signal }))
     await printChange(context, change, dryRun);
@@ -48,7 +44,7 @@ async function chosenViews(
     : (await views.list({ signal })).map(({ view }) => view).filter(({ kind }) => !search || kind === 'search');
 }
 
-export const print: Action = async (client, context, names, { search }) => {
+export const print: ViewAction = async (client, context, names, { search }) => {
   const { signal } = context;
   const chosen = await chosenViews(client, context, names, search);
   if (chosen.length === 0) throw new LogboomError('VIEW_NOT_FOUND', 'there is nothing to export');
@@ -69,7 +65,7 @@ export const print: Action = async (client, context, names, { search }) => {
     );
 };
 
-export const history: Action = async (client, context, names, { search }) => {
+export const history: ViewAction = async (client, context, names, { search }) => {
   const found: ViewStatus[] = [];
   for (const { kind, name } of await chosenViews(client, context, names, search))
     found.push(...(await client.views.history(kind, name, { signal: context.signal })));
@@ -81,7 +77,7 @@ export const history: Action = async (client, context, names, { search }) => {
   else await context.output.write(formatTable(['VERSION', 'NAME', 'SAVED', 'BY', 'PANELS'], rows, context.columns));
 };
 
-export const rollback: Action = async ({ views }, context, [name = '', version = ''], { search }) => {
+export const rollback: ViewAction = async ({ views }, context, [name = '', version = ''], { search }) => {
   const { signal } = context;
   const found = await views.history(search ? 'search' : 'dashboard', name, { signal });
   const [{ view: present }] = found;
@@ -96,7 +92,7 @@ export const rollback: Action = async ({ views }, context, [name = '', version =
   for (const change of await views.apply([restored], { signal })) await printChange(context, change, false);
 };
 
-export const remove: Action = async ({ views }, context, [name = ''], { search }) => {
+export const remove: ViewAction = async ({ views }, context, [name = ''], { search }) => {
   const kind = search ? 'search' : 'dashboard';
   const warnings: string[] = [];
   const onKept = (versions: number): void => {

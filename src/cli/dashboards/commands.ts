@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { makeContext, withClient, withCommonOptions, type CommonOptions } from '../common/context.js';
+import { withAction, type Action } from '../common/action.js';
 import type { CommandIo } from '../common/io.js';
 import { examplesOf } from '../common/usage.js';
 import type * as actions from './actions.js';
@@ -30,15 +30,11 @@ export function addDashboardCommands(program: Command, io: CommandIo): void {
     .command('dashboard')
     .description('list, apply, export and delete dashboards and saved searches')
     .addHelpText('after', overview);
+  // The import is lazy, because the help needs no YAML.
   const finish = (command: Command, name: keyof typeof actions, help: string): Command =>
-    withCommonOptions(command, io, ['text', 'json'])
-      .addHelpText('after', help)
-      .action(async () => {
-        const options = command.opts<CommonOptions>();
-        // The import is lazy, because the help needs no YAML.
-        const action = (await import('./actions.js'))[name];
-        await withClient(options, (client) => action(client, makeContext(io, options.output), command.args, options));
-      });
+    withAction(command, io, help, async (...given: Parameters<Action>) =>
+      (await import('./actions.js'))[name](...given),
+    );
 
   const listing = parent.command('list').alias('ls').description('list dashboards and saved searches');
   finish(listing, 'list', examples('list', 'list -o json'));

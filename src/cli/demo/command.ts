@@ -1,15 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { InvalidArgumentError, Option, type Command } from 'commander';
-import type { LogboomClient, TopicAppender } from '../../client/index.js';
-import {
-  durationArgument,
-  makeContext,
-  positiveArgument,
-  toJsonLine,
-  withClient,
-  withCommonOptions,
-} from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
+import type { TopicAppender } from '../../client/index.js';
+import { withAction, type Action } from '../common/action.js';
+import { durationArgument, positiveArgument, toJsonLine } from '../common/context.js';
 import { plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { addExtras } from './extras.js';
@@ -49,12 +42,8 @@ export function addDemoCommand(program: Command, io: CommandIo): void {
     .description('fill a node with made-up logs, and keep them coming')
     .addOption(history.argParser(historyArgument).default(3_600_000, '1h'))
     .option('--rate <n>', 'simulated requests per second; each logs about three lines', rateArgument, 5)
-    .option('--no-follow', 'exit after generating the past logs')
-    .addHelpText('after', examples)
-    .action((options: CommonOptions & DemoOptions) =>
-      withClient(options, (client) => runDemo(client, makeContext(io, options.output), options)),
-    );
-  withCommonOptions(command, io, ['text', 'json']);
+    .option('--no-follow', 'exit after generating the past logs');
+  withAction(command, io, examples, runDemo);
 }
 
 interface DemoOptions {
@@ -81,7 +70,7 @@ Open the console at the address that the node printed, or try:
 const wholeSecond = (timeMs: number): number => Math.floor(timeMs / 1000) * 1000;
 
 /** Appends the lines of the made-up shop: first those of the past, then those of each second as it ends. */
-async function runDemo(client: LogboomClient, context: CommandContext, options: DemoOptions): Promise<void> {
+const runDemo: Action<DemoOptions> = async (client, context, _, options) => {
   const { signal, output } = context;
   const topics = Object.values(demoTopics);
   const appenders = new Map<string, TopicAppender>();
@@ -123,4 +112,4 @@ async function runDemo(client: LogboomClient, context: CommandContext, options: 
   } catch (error) {
     if (!signal.aborted) throw error;
   }
-}
+};

@@ -3,8 +3,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError, type Erasure, type ErasurePreview, type LogboomClient } from '../../client/index.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { auditTopics, sampleTopic, stateStreamOf } from '../../lib/base/shards.js';
+import type { Action } from '../common/action.js';
 import { ask, asksBeforeDeleting, canAsk } from '../common/ask.js';
-import { toJsonLine, type CommandContext, type CommonOptions } from '../common/context.js';
+import { toJsonLine, type CommandContext } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { escapeControls, formatTime, plural } from '../common/format.js';
 import { suggestName } from '../common/stream-names.js';
@@ -23,23 +24,16 @@ import {
   statesText,
 } from './views.js';
 
-export interface EraseFlags extends CommonOptions {
+interface EraseFlags {
   readonly topic?: string;
   readonly since?: number;
   readonly until?: number;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
   readonly wait?: boolean;
-  /** The search has no deadline unless the user gives one. */
-  readonly searchDeadlineMs?: number | undefined;
 }
 
-type Action = (
-  client: LogboomClient,
-  context: CommandContext,
-  args: readonly string[],
-  flags: EraseFlags,
-) => Promise<void>;
+type EraseAction = Action<EraseFlags>;
 
 const pollMs = 500;
 const bytesGone = 'no node and no snapshot has the bytes';
@@ -61,7 +55,7 @@ const purgeWarning =
 const nanosOf = (ms: number | undefined): bigint | undefined =>
   ms === undefined ? undefined : BigInt(Math.round(ms)) * 1_000_000n;
 
-export const erase: Action = (client, ...given) =>
+export const erase: EraseAction = (client, ...given) =>
   eraseMatches(client, ...given).catch(async (error: unknown) => {
     if (isLogboomError(error, 'STREAM_NOT_FOUND')) {
       const advice = (await suggestName(client, error, 'topic')) ?? 'See `logboom topic list`.';
@@ -70,7 +64,7 @@ export const erase: Action = (client, ...given) =>
     throw error;
   });
 
-const eraseMatches: Action = async (client, context, [query = ''], flags) => {
+const eraseMatches: EraseAction = async (client, context, [query = ''], flags) => {
   const { io, output, signal } = context;
   const { since, until } = flags;
   if (since !== undefined && until !== undefined && since > until)
@@ -83,7 +77,8 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   }
   const topics = flags.topic === undefined ? undefined : await topicsOf(client, context, flags.topic);
   const times = { startNanos: nanosOf(flags.since), endNanos: nanosOf(flags.until) };
-  const options = { topics, ...times, signal, deadlineMs: flags.searchDeadlineMs };
+  // The search has no deadline unless the user gives one.
+  const options = { topics, ...times, signal, deadlineMs: flags.givenDeadlineMs };
   const [{ keptWhole, ofStates }] = await Promise.all([
     nameLeftTopics(client, context, topics),
     nameExports(client, context),
@@ -171,8 +166,8 @@ function outcomeOf({ others }: Pick<Partial<ErasurePreview>, 'others'>): string 
   return `the matches are removed, but other records ${others.records === 0 ? 'may ' : ''}still have the text`;
 }
 
-export const purge: Action = async (client, context, topics, flags) => {
-  const { wait, searchDeadlineMs: deadlineMs } = flags;
+export const purge: EraseAction = async (client, context, topics, flags) => {
+  const { wait, givenDeadlineMs: deadlineMs } = flags;
   await nameExports(client, context);
   context.note(purgeWarning);
   if (asksBeforeDeleting(context, flags) && !(await ask(context, 'Purge?')))
@@ -181,7 +176,7 @@ export const purge: Action = async (client, context, topics, flags) => {
   await report(client, context, erasure, { begun: 'has begun to purge', done: bytesGone, wait });
 };
 
-export const list: Action = async (client, context) => {
+export const list: EraseAction = async (client, context) => {
   const erasures = await client.erasures.list({ signal: context.signal });
   if (context.format === 'json') return context.output.write(erasures.map(toJsonLine).join(''));
   if (erasures.length === 0) return context.note('there are no erasures');

@@ -1,13 +1,7 @@
 import { Option, type Command } from 'commander';
+import { withAction, type Action } from '../common/action.js';
 import { yesOption } from '../common/ask.js';
-import {
-  describeDefaultDeadline,
-  givenDeadline,
-  makeContext,
-  timeArgument,
-  withClient,
-  withCommonOptions,
-} from '../common/context.js';
+import { describeDefaultDeadline, timeArgument } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import type * as actions from './actions.js';
 
@@ -42,13 +36,9 @@ Examples:
 
 export function addEraseCommands(program: Command, io: CommandIo): void {
   const finish = (command: Command, name: keyof typeof actions, help: string): Command =>
-    withCommonOptions(command, io, ['text', 'json'])
-      .addHelpText('after', help)
-      .action(async () => {
-        const options = { ...command.opts<actions.EraseFlags>(), searchDeadlineMs: givenDeadline(command) };
-        const action = (await import('./actions.js'))[name];
-        await withClient(options, (client) => action(client, makeContext(io, options.output), command.args, options));
-      });
+    withAction(command, io, help, async (...given: Parameters<Action>) =>
+      (await import('./actions.js'))[name](...given),
+    );
   const aboutWait = 'return only when the bytes are removed';
 
   const erasing = program

@@ -36,7 +36,7 @@ export function addIngestRuleCommands(program: Command, io: CommandIo): void {
     .description('drop, mask and route records on the server')
     .addHelpText('after', overview);
   const finish = (command: Command, name: keyof typeof actions, help: string): Command =>
-    withCommonOptions(command, io, ['text', 'json'])
+    withCommonOptions(command, io)
       .addHelpText('after', help)
       .action(async () => {
         const options = command.opts<actions.RuleOptions>();

@@ -50,6 +50,16 @@ export class ProgressBar {
     write();
   }
 
+  /** Shows the bar until `work` has ended. */
+  async during<Result>(work: () => Promise<Result>, isShown = true): Promise<Result> {
+    if (isShown) this.start();
+    try {
+      return await work();
+    } finally {
+      this.stop();
+    }
+  }
+
   #draw(): void {
     const elapsedMs = performance.now() - this.#startedMs;
     this.#stream.write(`\r${progressLine(this.#read(), elapsedMs, this.#stream.columns || 80)}\u001b[K`);

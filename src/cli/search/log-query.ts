@@ -1,6 +1,7 @@
 /** Prints the hits of a log query, and with `--follow` those that come later. */
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { Hit, HitPage, QueryTailPage } from '../../client/index.js';
+import { interruptionNotes } from '../common/context.js';
 import { formatCount } from '../common/format.js';
 import type { ContextGroups } from './context-groups.js';
 import { MatchHistogram } from './histogram.js';
@@ -113,8 +114,7 @@ class Printing {
       tailToken: this.#tailToken,
       signal: context.signal,
       onGap: request.onGap,
-      onInterruption: (error) => context.note(context.messagePalette.yellow(`${error.message}; resuming`)),
-      onResumption: () => context.note(context.messagePalette.green('resumed')),
+      ...interruptionNotes(context),
     });
     // Closing the client ends the call.
     while (this.#left > 0) {

@@ -1,6 +1,6 @@
 /** `cluster setup` writes the files of a secured cluster. It contacts no node. */
 import { Option, type Command } from 'commander';
-import { durationArgument, makeContext, positiveArgument, repeatedArgument } from '../common/context.js';
+import { durationArgument, makeContext, outputOption, positiveArgument, repeatedArgument } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';
 import { helpHint } from '../common/usage.js';
@@ -77,11 +77,7 @@ export function addSetupCommand(cluster: Command, io: CommandIo): void {
         .conflicts([...ofNewCluster, 'loadBalancer', 'renew']),
     )
     .addOption(new Option('--renew', "renew the nodes' certificates").conflicts(ofNewCluster))
-    .addOption(
-      new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
-        .choices(['text', 'json'])
-        .default(io.env['LOGBOOM_OUTPUT'] === 'json' ? 'json' : 'text'),
-    )
+    .addOption(outputOption(io))
     .addHelpText('after', help)
     .action((flags: Flags) => run(io, flags, command));
 }

@@ -42,5 +42,5 @@ export function addSignInCommands(program: Command, io: CommandIo): void {
     add('logout', 'end your sign-in', logoutHelp),
     add('whoami', 'show your sign-in and its roles', whoamiHelp).option('--print-token', 'print only a fresh token'),
   ];
-  for (const command of commands) withCommonOptions(command, io, ['text', 'json']);
+  for (const command of commands) withCommonOptions(command, io);
 }

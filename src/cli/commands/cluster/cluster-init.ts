@@ -2,8 +2,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { FormationResponse, FormationOperator, FormationRecord } from '../../../node/index.js';
-import { makeContext, positiveArgument, toJsonLine } from '../../common/context.js';
-import type { CommandContext, OutputFormat } from '../../common/context.js';
+import {
+  makeContext,
+  outputOption,
+  positiveArgument,
+  toJsonLine,
+  type CommandContext,
+  type OutputFormat,
+} from '../../common/context.js';
 import { CommandError, UsageError } from '../../common/failure.js';
 import { formatTable } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
@@ -41,18 +47,13 @@ interface InitOptions {
 }
 
 export function addInitCommand(cluster: Command, io: CommandIo): void {
-  const wanted = io.env['LOGBOOM_OUTPUT'];
   cluster
     .command('init')
     .description('form a cluster although some of its listed nodes are absent')
     .option('--config <file>', 'configuration file of one of the nodes (default: LOGBOOM_CONFIG)')
     .addOption(new Option('--nodes <ids>', 'ids of the initial members, such as 1,2').argParser(idsArgument))
     .option('--yes', 'form the cluster from all listed nodes that are running')
-    .addOption(
-      new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
-        .choices(['text', 'json'])
-        .default(wanted === 'json' ? 'json' : 'text'),
-    )
+    .addOption(outputOption(io))
     .allowUnknownOption()
     .allowExcessArguments()
     .addHelpText('after', examples)

@@ -1,6 +1,6 @@
 /** These commands act on single nodes of a local cluster that runs in another terminal. */
 import { Option, type Command } from 'commander';
-import { makeContext, toJsonLine, type CommandContext, type OutputFormat } from '../../common/context.js';
+import { makeContext, outputOption, toJsonLine, type CommandContext, type OutputFormat } from '../../common/context.js';
 import { CommandError, UsageError } from '../../common/failure.js';
 import { formatTable } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
@@ -158,14 +158,9 @@ export function addNodeActions(local: Command, io: CommandIo): void {
 
 /** Adds `--data-dir` and `--output`. */
 export function withLocalOptions(command: Command, io: CommandIo): Command {
-  const wanted = io.env['LOGBOOM_OUTPUT'];
   return command
     .addOption(new Option('--data-dir <dir>', 'directory of the cluster').default(defaultDirectory))
-    .addOption(
-      new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
-        .choices(['text', 'json'])
-        .default(wanted === 'json' ? 'json' : 'text'),
-    );
+    .addOption(outputOption(io));
 }
 
 /** `cluster local` has the same options, and they may stand before the name of the action too. */
@@ -257,10 +252,7 @@ async function showNodes(io: CommandIo, options: NodeOptions): Promise<void> {
   const nodes = list.nodes.map((entry) =>
     entry.pid !== null && !processOf(entry) ? { ...entry, ...noProcess, state: 'exited' } : entry,
   );
-  if (context.format === 'json') {
-    for (const entry of nodes) await context.output.write(toJsonLine(entry));
-    return;
-  }
+  if (context.format === 'json') return context.output.write(nodes.map(toJsonLine).join(''));
   const rows = nodes.map(({ name, state, pid, grpc, http, log }) => [name, state, pid ?? '-', grpc, http, log]);
   await context.output.write(formatTable(['NAME', 'STATE', 'PID', 'GRPC', 'HTTP', 'LOG'], rows, context.columns));
 }

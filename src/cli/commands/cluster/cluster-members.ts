@@ -5,12 +5,20 @@ import type { ClusterSetting, LogboomClient, MemberInfo, Membership } from '../.
 import { clusterSettings, settingProblem } from '../../../core/metadata/common/settings.js';
 import { firstFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asksBeforeDeleting, confirm, yesOption, type AskOptions } from '../../common/ask.js';
-import { positiveArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
-import type { CommandContext, CommonOptions } from '../../common/context.js';
+import {
+  makeContext,
+  positiveArgument,
+  printResult,
+  toJsonLine,
+  withCommonOptions,
+  type CommandContext,
+  type CommonOptions,
+} from '../../common/context.js';
 import { UsageError } from '../../common/failure.js';
 import { formatCount, formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { withMetadata } from '../../common/metadata-client.js';
+import { withAction, type Action } from '../../common/action.js';
 
 const waitPollMs = 500;
 
@@ -79,45 +87,20 @@ Examples:
 `;
 
 export function addMemberCommands(cluster: Command, io: CommandIo): void {
-  const withNode = (name: string, description: string, help: string): Command =>
-    withCommonOptions(
-      cluster.command(name).description(description).argument('<node>', 'node id', positiveArgument),
-      io,
-      ['text', 'json'],
-    ).addHelpText('after', help);
-  withNode('add', 'approve a node that is waiting to join', addExamples).action((id: number, options: CommonOptions) =>
-    change(
-      io,
-      options,
-      (client) => client.cluster.addNode(id),
-      ({ name }) => `${name} is approved to join`,
-    ),
-  );
-  withNode('drain', 'move all replicas off a node, to decommission it', drainExamples)
+  const withNode = (name: string, description: string): Command =>
+    cluster.command(name).description(description).argument('<node>', 'node id', positiveArgument);
+  withAction(withNode('add', 'approve a node that is waiting to join'), io, addExamples, add, withMetadata);
+  withCommonOptions(withNode('drain', 'move all replicas off a node, to decommission it'), io)
+    .addHelpText('after', drainExamples)
     .option('--cancel', 'cancel the drain')
     .option('-w, --wait', 'wait until the node has no replicas')
     .action((id: number, options: DrainOptions) => drain(io, id, options));
-  withNode('remove', 'permanently remove a drained node from the cluster', removeExamples).action(
-    (id: number, options: CommonOptions) =>
-      change(
-        io,
-        options,
-        (client) => client.cluster.removeNode(id),
-        ({ name }) => `${name} is removed`,
-      ),
-  );
-  withNode('replace', 'replace a node that has lost its data with an empty one', replaceExamples).action(
-    (id: number, options: CommonOptions) =>
-      change(
-        io,
-        options,
-        (client) => client.cluster.replaceNode(id),
-        ({ name }) => `${name} is replaced; \`logboom cluster status\` shows its replicas being rebuilt`,
-      ),
-  );
-  withNode('accept-rollback', 'let a node go on with a data directory that went back in time', acceptExamples).action(
-    (id: number, options: CommonOptions) => acceptRollback(io, id, options),
-  );
+  const removing = withNode('remove', 'permanently remove a drained node from the cluster');
+  withAction(removing, io, removeExamples, remove, withMetadata);
+  const replacing = withNode('replace', 'replace a node that has lost its data with an empty one');
+  withAction(replacing, io, replaceExamples, replace, withMetadata);
+  const accepting = withNode('accept-rollback', 'let a node go on with a data directory that went back in time');
+  withAction(accepting, io, acceptExamples, acceptRollback);
   const set = cluster
     .command('set')
     .description('change a setting of the whole cluster, or show the settings')
@@ -129,7 +112,7 @@ export function addMemberCommands(cluster: Command, io: CommandIo): void {
     .action((name: string | undefined, value: string | undefined, options: SetOptions) =>
       setOrShow(io, options, name, value),
     );
-  withCommonOptions(set, io, ['text', 'json']);
+  withCommonOptions(set, io);
 }
 
 interface DrainOptions extends CommonOptions {
@@ -137,29 +120,28 @@ interface DrainOptions extends CommonOptions {
   readonly wait?: boolean;
 }
 
-async function change(
-  io: CommandIo,
-  options: CommonOptions,
-  action: (client: LogboomClient) => Promise<MemberInfo>,
-  text: (member: MemberInfo) => string,
-): Promise<void> {
-  const context = makeContext(io, options.output);
-  await withMetadata(options, async (client) => writeMember(context, await action(client), text));
-}
+type NodeAction = Action<object, [id: number]>;
 
-async function writeMember(
-  { format, output }: CommandContext,
-  member: MemberInfo,
-  text: (member: MemberInfo) => string,
-): Promise<void> {
-  await output.write(format === 'json' ? toJsonLine(member) : `node ${member.id}: ${text(member)}\n`);
-}
+const writeMember = (context: CommandContext, member: MemberInfo, what: string): Promise<void> =>
+  printResult(context, member, `node ${member.id}: ${member.name} is ${what}`);
 
-async function acceptRollback(io: CommandIo, id: number, options: CommonOptions): Promise<void> {
-  const { format, output, signal } = makeContext(io, options.output);
-  await withClient(options, (client) => client.cluster.acceptRollback(id, { signal }));
-  await output.write(format === 'json' ? toJsonLine({ id }) : `node ${id} votes again with its old data directory\n`);
-}
+const add: NodeAction = async ({ cluster }, context, [id]) =>
+  writeMember(context, await cluster.addNode(id), 'approved to join');
+
+const remove: NodeAction = async ({ cluster }, context, [id]) =>
+  writeMember(context, await cluster.removeNode(id), 'removed');
+
+const replace: NodeAction = async ({ cluster }, context, [id]) =>
+  writeMember(
+    context,
+    await cluster.replaceNode(id),
+    'replaced; `logboom cluster status` shows its replicas being rebuilt',
+  );
+
+const acceptRollback: NodeAction = async ({ cluster }, context, [id]) => {
+  await cluster.acceptRollback(id, { signal: context.signal });
+  await printResult(context, { id }, `node ${id} votes again with its old data directory`);
+};
 
 async function drain(io: CommandIo, id: number, options: DrainOptions): Promise<void> {
   const { cancel = false, wait = false } = options;
@@ -168,11 +150,12 @@ async function drain(io: CommandIo, id: number, options: DrainOptions): Promise<
   const { signal } = context;
   await withMetadata(options, async (client) => {
     let member: MemberInfo = await client.cluster.drainNode(id, { cancel, signal });
-    if (!wait) {
-      return writeMember(context, member, ({ name, replicas }) =>
-        cancel ? `${name} is active again` : `${name} is draining, ${plural(replicas, 'replica')} to go`,
+    if (!wait)
+      return writeMember(
+        context,
+        member,
+        cancel ? 'active again' : `draining, ${plural(member.replicas, 'replica')} to go`,
       );
-    }
     let told = -1;
     while (member.replicas > 0 && member.state === 'draining') {
       const hint = told < 0 ? '; `logboom status` shows what each move waits for' : '';
@@ -181,9 +164,7 @@ async function drain(io: CommandIo, id: number, options: DrainOptions): Promise<
       await sleep(waitPollMs, undefined, { signal });
       member = memberOf(await client.cluster.membership({ signal }), id) ?? member;
     }
-    await writeMember(context, member, ({ name, state }) =>
-      state === 'draining' ? `${name} is drained` : `${name} is ${state}`,
-    );
+    await writeMember(context, member, member.state === 'draining' ? 'drained' : member.state);
   });
 }
 
@@ -216,10 +197,7 @@ async function setOrShow(
     }
     const { settings } = await cluster.membership({ signal });
     if (name !== undefined) return writeSetting(context, settingOf(settings, name));
-    if (context.format === 'json') {
-      for (const setting of settings) await context.output.write(toJsonLine(setting));
-      return;
-    }
+    if (context.format === 'json') return context.output.write(settings.map(toJsonLine).join(''));
     const rows = settings.map((setting) => [setting.name, setting.value, setting.isDefault ? 'default' : '']);
     await context.output.write(formatTable(['SETTING', 'VALUE', ''], rows, context.columns));
   });
@@ -232,11 +210,9 @@ function settingOf(settings: readonly ClusterSetting[], name: string): ClusterSe
   throw new UsageError(`there is no cluster setting "${name}"; there are ${names}`);
 }
 
-async function writeSetting({ format, output }: CommandContext, setting: ClusterSetting): Promise<void> {
+function writeSetting(context: CommandContext, setting: ClusterSetting): Promise<void> {
   const { name, value, isDefault } = setting;
-  await output.write(
-    format === 'json' ? toJsonLine(setting) : `${name} is ${value || 'empty'}${isDefault ? ', the default' : ''}\n`,
-  );
+  return printResult(context, setting, `${name} is ${value || 'empty'}${isDefault ? ', the default' : ''}`);
 }
 
 const factorSetting = 'replication-factor';

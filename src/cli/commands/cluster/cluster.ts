@@ -10,11 +10,11 @@ import {
 } from '../../../server/api/diagnosis/reports.js';
 import type { Diagnosis, NodeInfo, PartitionInfo } from '../../../client/index.js';
 import { diagnoseCluster, findingsText, oddNodesOf, verdictText } from '../../output/cluster-status.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
-import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { toJsonLine, type CommandContext } from '../../common/context.js';
 import { formatDuration, formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { addSetupCommand } from '../../setup/command.js';
+import { withAction, type Action } from '../../common/action.js';
 import { addClusterLocal } from './cluster-local.js';
 import { addInitCommand } from './cluster-init.js';
 import { addMemberCommands } from './cluster-members.js';
@@ -30,42 +30,34 @@ Examples:
   logboom cluster status --output json | jq '.findings[]'
 `;
 
-export function addClusterCommands(program: Command, io: CommandIo): void {
-  const cluster = program
-    .command('cluster')
-    .description('set up, inspect or change a cluster, or run one here')
-    .addHelpText(
-      'after',
-      `
+const overview = `
 Examples:
   logboom cluster local -n 3
   logboom cluster status
   logboom cluster drain 1 --wait && logboom cluster remove 1
   logboom cluster replace 2
-`,
-    );
-  const status = cluster
-    .command('status')
-    .description('show nodes, leaders, replicas, lag and problems')
-    .addHelpText('after', statusExamples)
-    .action((options: CommonOptions) => showStatus(io, options));
-  withCommonOptions(status, io, ['text', 'json']);
+`;
+
+export function addClusterCommands(program: Command, io: CommandIo): void {
+  const cluster = program
+    .command('cluster')
+    .description('set up, inspect or change a cluster, or run one here')
+    .addHelpText('after', overview);
+  const status = cluster.command('status').description('show nodes, leaders, replicas, lag and problems');
+  withAction(status, io, statusExamples, showStatus);
   addSetupCommand(cluster, io);
   addInitCommand(cluster, io);
   addMemberCommands(cluster, io);
   addClusterLocal(cluster, io);
 }
 
-async function showStatus(io: CommandIo, options: CommonOptions): Promise<void> {
-  const context = makeContext(io, options.output);
-  await withClient(options, async (client) => {
-    const diagnosis = await diagnoseCluster(client, options, context.signal);
-    if (options.output === 'text') return context.output.write(statusText(context, diagnosis));
-    const { cluster, ...more } = diagnosis;
-    const { limits: _limits, ...shown } = cluster;
-    await context.output.write(toJsonLine({ ...shown, ...more }));
-  });
-}
+const showStatus: Action = async (client, context, _, options) => {
+  const diagnosis = await diagnoseCluster(client, options, context.signal);
+  if (options.output === 'text') return context.output.write(statusText(context, diagnosis));
+  const { cluster, ...more } = diagnosis;
+  const { limits: _limits, ...shown } = cluster;
+  await context.output.write(toJsonLine({ ...shown, ...more }));
+};
 
 function statusText(
   { palette, columns }: CommandContext,

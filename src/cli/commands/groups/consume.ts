@@ -4,13 +4,15 @@ import { orAborted } from '../../../lib/async/abort.js';
 import type { Consumer, LogboomClient, RecordLoss } from '../../../client/index.js';
 import {
   durationArgument,
+  interruptionNotes,
   makeContext,
   positiveArgument,
   toJsonLine,
   warn,
   withCommonOptions,
+  type CommandContext,
+  type CommonOptions,
 } from '../../common/context.js';
-import type { CommandContext, CommonOptions } from '../../common/context.js';
 import { UsageError } from '../../common/failure.js';
 import { plural } from '../../common/format.js';
 import { written, type CommandIo } from '../../common/io.js';
@@ -77,7 +79,11 @@ export function addConsumeCommand(program: Command, io: CommandIo): void {
       const topics = [...new Set(list.split(',').filter((topic) => topic !== ''))];
       if (topics.length === 0) throw new UsageError('no topic is given');
       if (options.sessionTimeout < 1) throw new UsageError('--session-timeout must be more than 0');
-      return withGroupClient(options, (client) => consume(client, makeContext(io, options.output), topics, options));
+      return withGroupClient(
+        options,
+        (client) => consume(client, makeContext(io, options.output), topics, options),
+        options.group,
+      );
     });
   withCommonOptions(command, io, ['text', 'json', 'raw']);
 }
@@ -89,7 +95,7 @@ async function consume(
   options: ConsumeCommandOptions,
 ): Promise<void> {
   const { group, start, untilEnd, clientId, sessionTimeout: sessionTimeoutMs } = options;
-  const { messagePalette: palette, signal } = context;
+  const { signal } = context;
   const consumer = client.consume(topics, {
     group,
     start,
@@ -98,8 +104,7 @@ async function consume(
     sessionTimeoutMs,
     commit: 'manual',
     onLoss: (loss) => reportLoss(context, loss),
-    onInterruption: (error) => context.note(palette.yellow(`${error.message}; resuming`)),
-    onResumption: () => context.note(palette.green('resumed')),
+    ...interruptionNotes(context),
   });
   const outputTimeout = new AbortController();
   let timer: NodeJS.Timeout | undefined;

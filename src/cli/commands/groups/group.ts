@@ -3,22 +3,21 @@ import type { GroupInfo, LogboomClient, ResetGroupOptions } from '../../../clien
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { yesOption, type AskOptions } from '../../common/ask.js';
 import {
-  hasSentToken,
   countArgument,
-  makeContext,
+  hasSentToken,
+  printResult,
   sizeArgument,
   timeArgument,
   toJsonLine,
-  withCommonOptions,
+  type CommonOptions,
 } from '../../common/context.js';
-import type { CommandContext, CommonOptions } from '../../common/context.js';
 import { UsageError } from '../../common/failure.js';
 import { escapeControls, formatBytes, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { NameArgument, NameOption } from '../../common/name-arguments.js';
 import { groupDescription, groupTable, resetTable } from '../../output/group-view.js';
+import { withAction, type Action } from '../../common/action.js';
 import { prepareRelease, type HoldChange } from '../deletion/released-holds.js';
-import { printResult } from '../topics/stream.js';
 import { withGroupClient } from './hints.js';
 
 interface GroupOptions extends CommonOptions, AskOptions {
@@ -31,7 +30,7 @@ interface GroupOptions extends CommonOptions, AskOptions {
   readonly bytes?: number;
 }
 
-type Action = (client: LogboomClient, context: CommandContext, group: string, options: GroupOptions) => Promise<void>;
+type GroupAction = Action<GroupOptions, [group: string]>;
 
 const overview = `
 The members of a consumer group share the shards of its topics, and the group
@@ -57,22 +56,11 @@ export function addGroupCommands(program: Command, io: CommandIo): void {
       .command(name)
       .description(description)
       .addArgument(new NameArgument('<name>', 'name of the group', 'group'));
-  const finish = (command: Command, action: Action, help: string): void => {
-    withCommonOptions(command, io, ['text', 'json'])
-      .addHelpText('after', help)
-      .action((group: string, options: GroupOptions) =>
-        withGroupClient({ ...options, group }, (client) =>
-          action(client, makeContext(io, options.output), group, options),
-        ),
-      );
-  };
+  const finish = (command: Command, action: GroupAction, help: string): Command =>
+    withAction(command, io, help, action, (options, run) => withGroupClient(options, run, command.args[0]));
 
   const listing = parent.command('list').alias('ls').description('list groups with their lag');
-  withCommonOptions(listing.addOption(topicOption('only groups that consume this topic')), io, ['text', 'json'])
-    .addHelpText('after', listHelp)
-    .action((options: GroupOptions) =>
-      withGroupClient(options, (client) => list(client, makeContext(io, options.output), options)),
-    );
+  finish(listing.addOption(topicOption('only groups that consume this topic')), list, listHelp);
   finish(named('describe', 'show a group: members, checkpoints and lag'), describe, describeHelp);
   const resetting = named('reset', 'move the checkpoints of a group')
     .addOption(
@@ -107,7 +95,7 @@ Examples:
   logboom group list --topic web --output json
 `;
 
-async function list(client: LogboomClient, context: CommandContext, options: GroupOptions): Promise<void> {
+const list: Action<GroupOptions> = async (client, context, _, options) => {
   const { topic } = options;
   const groups: GroupInfo[] = [];
   for await (const group of client.groups.list({ topic, withLag: true, signal: context.signal })) groups.push(group);
@@ -118,7 +106,7 @@ async function list(client: LogboomClient, context: CommandContext, options: Gro
   context.note(
     `no groups${which}${isLimited ? ' that this token may see' : '; `logboom consume TOPIC --group NAME` creates one'}`,
   );
-}
+};
 
 const describeHelp = `
 CHECKPOINT is the first record that the group has not processed. LAG counts the
@@ -130,7 +118,7 @@ Examples:
   logboom group describe billing --output json | jq .lag_records
 `;
 
-const describe: Action = async (client, context, group) => {
+const describe: GroupAction = async (client, context, [group]) => {
   const description = await client.groups.describe(group, { signal: context.signal });
   await printResult(context, description, groupDescription(description, Date.now(), context.columns));
 };
@@ -153,7 +141,7 @@ function targetOf({ to, toSeq, toTime }: GroupOptions): ResetGroupOptions['to'] 
   throw new UsageError('no target position: give --to oldest, --to newest, --to-seq or --to-time');
 }
 
-const reset: Action = async (client, context, group, options) => {
+const reset: GroupAction = async (client, context, [group], options) => {
   const { topic, shard: shards, dryRun = false } = options;
   if (shards !== undefined && topic === undefined) throw new UsageError('--shard needs --topic');
   const request = { to: targetOf(options), topic, shards, dryRun, signal: context.signal };
@@ -189,7 +177,7 @@ Examples:
   logboom group hold billing --topic web --bytes 0
 `;
 
-const hold: Action = async (client, context, group, options) => {
+const hold: GroupAction = async (client, context, [group], options) => {
   const { topic = '', bytes = 0 } = options;
   const lowered = (await holdsOf(client, group, context.signal))
     .filter((held) => held.topic === topic && held.bytes > bytes)
@@ -208,7 +196,7 @@ Examples:
   logboom group delete billing
 `;
 
-const remove: Action = async (client, context, group, options) => {
+const remove: GroupAction = async (client, context, [group], options) => {
   const ended = (await holdsOf(client, group, context.signal)).map((held) => ({ ...held, bytes: 0 }));
   const notes = await prepareRelease(client, context, options, ended);
   await client.groups.delete(group, { signal: context.signal });

@@ -16,12 +16,13 @@ const hints: Partial<Record<Reason, string>> = {
 
 /** Works like `withClient`, and adds hints about consumer groups to errors. */
 export function withGroupClient(
-  options: CommonOptions & { readonly group?: string | undefined },
+  options: CommonOptions,
   action: (client: LogboomClient) => Promise<void>,
+  group: string | undefined,
 ): Promise<void> {
   const suggest = (client: LogboomClient, error: LogboomError): Promise<string | undefined> =>
-    error.reason === 'GROUP_NOT_FOUND' && options.group !== undefined
-      ? suggestGroupName(client, options.group)
+    error.reason === 'GROUP_NOT_FOUND' && group !== undefined
+      ? suggestGroupName(client, group)
       : suggestName(client, error, 'topic');
   return withClient(options, async (client) => {
     try {

@@ -1,8 +1,7 @@
 /** `logboom operator` runs the controller of LogPipeline resources in Kubernetes. */
 import { Option, type Command } from 'commander';
-import { durationArgument, positiveArgument } from '../../common/context.js';
+import { durationArgument, jsonOption, positiveArgument, withCommonOptions } from '../../common/context.js';
 import type { CommandIo } from '../../common/io.js';
-import { withJsonOption } from '../pipeline.js';
 
 const examples = `
 Turns each LogPipeline resource into a topic and a central pipeline for the
@@ -33,5 +32,5 @@ export function addOperatorCommand(program: Command, io: CommandIo): void {
     .addHelpText('after', examples)
     // The import is lazy, because other commands do not need the operator.
     .action(async (_: unknown, command: Command) => (await import('./run.js')).runOperatorCommand(io, command.opts()));
-  withJsonOption(operator, io);
+  withCommonOptions(operator, io).addOption(jsonOption());
 }

@@ -1,7 +1,14 @@
-import { InvalidArgumentError, Option, type Command } from 'commander';
+import { InvalidArgumentError, type Command } from 'commander';
 import { formatDurationMs } from '../../../lib/base/units.js';
-import { durationArgument, makeContext, positiveArgument, sizeArgument, toJsonLine } from '../../common/context.js';
-import type { OutputFormat } from '../../common/context.js';
+import {
+  durationArgument,
+  makeContext,
+  outputOption,
+  positiveArgument,
+  sizeArgument,
+  toJsonLine,
+  type OutputFormat,
+} from '../../common/context.js';
 import { UsageError } from '../../common/failure.js';
 import { formatBytes, formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
@@ -53,11 +60,7 @@ export function addPlanCommand(program: Command, io: CommandIo): void {
     .option('--shards <n>', 'shards that share the rate (default: one per partition)', positiveArgument)
     .option('--outage <duration>', 'how long the snapshot repository may be down (default: 1d)', durationArgument)
     .option('--config <file>', 'configuration file of a node (default: LOGBOOM_CONFIG)')
-    .addOption(
-      new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
-        .choices(['text', 'json'])
-        .default(io.env['LOGBOOM_OUTPUT'] === 'json' ? 'json' : 'text'),
-    )
+    .addOption(outputOption(io))
     .allowUnknownOption()
     .allowExcessArguments()
     .addHelpText('after', examples)

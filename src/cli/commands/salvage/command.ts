@@ -1,7 +1,8 @@
 /** `partition salvage`: the way out when a node keeps records that the cluster has lost. */
 import { Option, type Command } from 'commander';
-import { makeContext, positiveArgument, withClient, withCommonOptions } from '../../common/context.js';
+import { positiveArgument } from '../../common/context.js';
 import type { CommandIo } from '../../common/io.js';
+import { withAction } from '../../common/action.js';
 import type { SalvageOptions } from './salvage.js';
 
 const help = `
@@ -28,12 +29,8 @@ export function addSalvage(partition: Command, io: CommandIo): void {
     .option('--file <path>', 'write them to this new file, as JSON lines')
     .option('--despite-erasures', 'also if an erasure has missed them')
     .addOption(new Option('--dismiss', 'delete them without saving').conflicts(['topic', 'file']))
-    .option('-y, --yes', 'do not ask before dismissing')
-    .addHelpText('after', help)
-    .action(async (options: SalvageOptions) => {
-      const { salvage } = await import('./salvage.js');
-      const context = makeContext(io, options.output);
-      await withClient(options, (client) => salvage(context, client, options));
-    });
-  withCommonOptions(command, io, ['text', 'json']);
+    .option('-y, --yes', 'do not ask before dismissing');
+  withAction(command, io, help, async (client, context, _, options: SalvageOptions) =>
+    (await import('./salvage.js')).salvage(context, client, options),
+  );
 }

@@ -142,13 +142,10 @@ async function save(
   const total = Math.max(1, recordsIn(ranges));
   const { done, gaps } = reader;
   const bar = new ProgressBar(io.stderr, () => ({ ...done, totalBytes: undefined, share: done.records / total }));
-  bar.start();
-  try {
+  await bar.during(async () => {
     if (topic !== undefined) await saveToTopic(client, topic, reader.pages(states), signal);
     if (file !== undefined) await saveToFile(file, reader.pages(states));
-  } finally {
-    bar.stop();
-  }
+  });
   for (const { node, partition, incomplete } of states)
     if (incomplete) gaps.push(`the end of the log of partition ${partition} on node ${node}`);
   if (gaps.length === 0) return done.records;

@@ -2,14 +2,13 @@
 import type { Command } from 'commander';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { shardName, topicOfStream } from '../../../lib/base/shards.js';
-import type { LogboomClient } from '../../../client/index.js';
 import { yesOption, type AskOptions } from '../../common/ask.js';
-import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
-import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { countArgument, toJsonLine, type CommonOptions } from '../../common/context.js';
 import { formatCount, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { NameArgument } from '../../common/name-arguments.js';
 import { needsOneShard } from '../../common/read-source.js';
+import { withAction, type Action } from '../../common/action.js';
 import { recordsIn } from '../deletion/forecast.js';
 import { prepareDeletion } from '../deletion/prepare-deletion.js';
 
@@ -18,6 +17,15 @@ interface DeleteRecordsOptions extends CommonOptions, AskOptions {
   readonly shard?: number;
 }
 
+const deleteRecordsHelp = `
+The records go even if a group holds them. A batch is never split, so some may
+stay. The command asks in a terminal, and takes a snapshot for
+\`logboom topic recover\` if it can.
+
+Examples:
+  logboom stream delete-records web --before-seq 5000
+`;
+
 export function addDeleteRecords(stream: Command, io: CommandIo): void {
   const command = stream
     .command('delete-records')
@@ -25,30 +33,11 @@ export function addDeleteRecords(stream: Command, io: CommandIo): void {
     .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'))
     .requiredOption('--before-seq <seq>', 'position of the first record to keep', countArgument)
     .option('--shard <n>', 'the shard, if the topic has several', countArgument)
-    .addOption(yesOption())
-    .addHelpText(
-      'after',
-      `
-The records go even if a group holds them. A batch is never split, so some may
-stay. The command asks in a terminal, and takes a snapshot for
-\`logboom topic recover\` if it can.
-
-Examples:
-  logboom stream delete-records web --before-seq 5000
-`,
-    )
-    .action((name: string, options: DeleteRecordsOptions) =>
-      withClient(options, (client) => deleteRecords(client, makeContext(io, options.output), name, options)),
-    );
-  withCommonOptions(command, io, ['text', 'json']);
+    .addOption(yesOption());
+  withAction(command, io, deleteRecordsHelp, deleteRecords);
 }
 
-async function deleteRecords(
-  client: LogboomClient,
-  context: CommandContext,
-  given: string,
-  options: DeleteRecordsOptions,
-): Promise<void> {
+const deleteRecords: Action<DeleteRecordsOptions, [string]> = async (client, context, [given], options) => {
   const { signal } = context;
   const { beforeSeq, shard } = options;
   const name = shard === undefined ? given : shardName(topicOfStream(given), shard);
@@ -71,4 +60,4 @@ async function deleteRecords(
   await context.output.write(context.format === 'json' ? toJsonLine({ name, deleted, firstSeq, nextSeq }) : text);
   if (firstSeq < beforeSeq) context.note(`the records from seq ${firstSeq} on stay, because a batch is never split`);
   for (const note of notes) context.note(note);
-}
+};

@@ -1,8 +1,14 @@
 /** `logboom stream reset-time` repairs the append times of streams that were written while a clock was ahead. */
 import type { Command } from 'commander';
 import type { LogboomClient, StreamInfo } from '../../../client/index.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
-import type { CommandContext, CommonOptions } from '../../common/context.js';
+import {
+  makeContext,
+  toJsonLine,
+  withClient,
+  withCommonOptions,
+  type CommandContext,
+  type CommonOptions,
+} from '../../common/context.js';
 import { CommandError, UsageError } from '../../common/failure.js';
 import { formatTime } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
@@ -17,16 +23,7 @@ const aheadMsMax = 60_000;
 
 const isAhead = ({ lastAppendMs = 0 }: StreamInfo): boolean => lastAppendMs > Date.now() + aheadMsMax;
 
-export function addResetTime(stream: Command, io: CommandIo): void {
-  const command = stream
-    .command('reset-time')
-    .description('reset append times that are in the future')
-    .argument('[names...]', 'names of topics, with all their shards, or of single shards')
-    .option('--all', 'every stream whose last append time is in the future')
-    .option('--dry-run', 'change nothing; list the streams')
-    .addHelpText(
-      'after',
-      `
+const resetTimeHelp = `
 Append time never decreases, so a stream keeps a future time from a clock that
 ran ahead. Correct the clock first. This command then sets append times that are
 in the future to the current time. Nothing else about the records changes.
@@ -34,13 +31,21 @@ in the future to the current time. Nothing else about the records changes.
 Examples:
   logboom stream reset-time --all --dry-run
   logboom stream reset-time web
-`,
-    )
+`;
+
+export function addResetTime(stream: Command, io: CommandIo): void {
+  const command = stream
+    .command('reset-time')
+    .description('reset append times that are in the future')
+    .argument('[names...]', 'names of topics, with all their shards, or of single shards')
+    .option('--all', 'every stream whose last append time is in the future')
+    .option('--dry-run', 'change nothing; list the streams')
+    .addHelpText('after', resetTimeHelp)
     .action((names: string[], options: ResetOptions) => {
       if (names.length > 0 === (options.all ?? false)) throw new UsageError('give either names of topics or --all');
       return withClient(options, (client) => resetTimes(client, makeContext(io, options.output), names, options));
     });
-  withCommonOptions(command, io, ['text', 'json']);
+  withCommonOptions(command, io);
 }
 
 /** The name of a topic stands for all its shards, as it does in `read`. Each stream is listed once. */

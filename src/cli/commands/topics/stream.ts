@@ -3,8 +3,7 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { hasAnySetting, streamSettingNames } from '../../../lib/base/topic-settings.js';
 import type { LogboomClient, StreamInfo } from '../../../client/index.js';
 import { yesOption, type AskOptions } from '../../common/ask.js';
-import { hasSentToken, makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
-import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { hasSentToken, printResult, toJsonLine, type CommonOptions } from '../../common/context.js';
 import {
   formatBytes,
   formatCount,
@@ -16,6 +15,7 @@ import {
 } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { NameArgument } from '../../common/name-arguments.js';
+import { withAction, type Action } from '../../common/action.js';
 import { addDeleteRecords } from './stream-delete-records.js';
 import { addResetTime } from './stream-reset-time.js';
 import { recordsIn } from '../deletion/forecast.js';
@@ -32,7 +32,7 @@ import {
 } from './topic-setting-flags.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import { CommandError } from '../../common/failure.js';
-import { staleOption, withQueryClient, type StaleCommandOptions } from '../../common/stale.js';
+import { withQueryAction, type StaleCommandOptions } from '../../common/stale.js';
 
 interface StreamOptions extends CommonOptions {
   readonly fencingToken?: string;
@@ -50,94 +50,87 @@ function withConfiguration(command: Command): Command {
   );
 }
 
-export function addStreamCommands(program: Command, io: CommandIo): void {
-  const stream = program
-    .command('stream')
-    .description('create, list, describe, change and delete streams')
-    .addHelpText(
-      'after',
-      `
+const overview = `
 Examples:
   logboom stream create web --retention-age 7d
   logboom stream list web/
   logboom stream describe web
   logboom stream delete web
-`,
-    );
-  addCreate(stream, io);
-  addList(stream, io);
-  addDescribe(stream, io);
-  addUpdate(stream, io);
-  addResetTime(stream, io);
-  addDeleteRecords(stream, io);
-  addDelete(stream, io);
-}
+`;
 
-function addCreate(stream: Command, io: CommandIo): void {
-  const command = stream
+export function addStreamCommands(program: Command, io: CommandIo): void {
+  const stream = program
+    .command('stream')
+    .description('create, list, describe, change and delete streams')
+    .addHelpText('after', overview);
+  const named = (name: string, description: string): Command =>
+    stream
+      .command(name)
+      .description(description)
+      .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'));
+
+  const creating = stream
     .command('create')
     .description('create a stream')
     .argument('<name>', '1 to 255 letters, digits and . _ - / :')
-    .option('--if-not-exists', 'succeed if the stream exists, whatever its configuration')
-    .addHelpText(
-      'after',
-      `
+    .option('--if-not-exists', 'succeed if the stream exists, whatever its configuration');
+  withAction(withConfiguration(creating), io, createHelp, create);
+  const listing = stream.command('list').alias('ls').description('list streams');
+  withQueryAction(listing.argument('[prefix]', 'only names that begin with this'), io, listHelp, list);
+  withQueryAction(named('describe', 'show a stream: positions, sizes, configuration'), io, describeHelp, describe);
+  const updating = named('update', 'change retention, local limits or the fencing token of a stream')
+    .option('--expected-fencing-token <token>', 'update only if the stream has this token now; empty means none')
+    .option('--dry-run', 'only report what retention would delete, and what would return to the disks')
+    .addOption(yesOption());
+  withAction(withConfiguration(updating), io, updateHelp, update);
+  addResetTime(stream, io);
+  addDeleteRecords(stream, io);
+  withAction(named('delete', 'delete a stream with all its records').addOption(yesOption()), io, deleteHelp, remove);
+}
+
+const createHelp = `
 If the stream already exists with the same configuration, the command succeeds.
 With a different configuration it fails with STREAM_ALREADY_EXISTS.
 
 Examples:
   logboom stream create web
   logboom stream create web --retention-age 7d --retention-bytes 10GiB
-`,
-    )
-    .action((name: string, options: StreamOptions & { ifNotExists?: boolean }) =>
-      withClient(options, async (client) => {
-        const context = makeContext(io, options.output);
-        const { fencingToken, ifNotExists } = options;
-        const { signal } = context;
-        const made = { ...settingsFromFlags(options, streamSettingNames), fencingToken, ifNotExists, signal };
-        const info = await client.streams.create(name, made);
-        await printResult(
-          context,
-          info,
-          info.created ? `created stream ${name} in partition ${info.partition}` : `stream ${name} exists`,
-        );
-        for (const note of [...retentionNotes(info, made), ...creationNotes(info)]) context.note(note);
-      }),
-    );
-  withCommonOptions(withConfiguration(command), io, ['text', 'json']);
-}
+`;
 
-function addList(stream: Command, io: CommandIo): void {
-  const command = stream
-    .command('list')
-    .alias('ls')
-    .description('list streams')
-    .argument('[prefix]', 'only names that begin with this')
-    .addHelpText(
-      'after',
-      `
+const create: Action<StreamOptions & { ifNotExists?: boolean }, [string]> = async (
+  client,
+  context,
+  [name],
+  options,
+) => {
+  const { fencingToken, ifNotExists } = options;
+  const { signal } = context;
+  const made = { ...settingsFromFlags(options, streamSettingNames), fencingToken, ifNotExists, signal };
+  const info = await client.streams.create(name, made);
+  await printResult(
+    context,
+    info,
+    info.created ? `created stream ${name} in partition ${info.partition}` : `stream ${name} exists`,
+  );
+  for (const note of [...retentionNotes(info, made), ...creationNotes(info)]) context.note(note);
+};
+
+const listHelp = `
 Examples:
   logboom stream list
   logboom stream list web/ --output json
-`,
-    )
-    .addOption(staleOption())
-    .action((prefix: string | undefined, options: StaleCommandOptions) =>
-      withQueryClient(io, options, async (client) => {
-        const context = makeContext(io, options.output);
-        const infos: StreamInfo[] = [];
-        for await (const info of client.streams.list({ prefix, signal: context.signal })) {
-          if (options.output === 'json') await context.output.write(toJsonLine(info));
-          else infos.push(info);
-        }
-        if (options.output === 'json') return;
-        if (infos.length === 0) context.note(noneText('stream', prefix, options));
-        else await context.output.write(streamTable(infos, context.columns));
-      }),
-    );
-  withCommonOptions(command, io, ['text', 'json']);
-}
+`;
+
+const list: Action<StaleCommandOptions> = async (client, context, [prefix], options) => {
+  const infos: StreamInfo[] = [];
+  for await (const info of client.streams.list({ prefix, signal: context.signal })) {
+    if (options.output === 'json') await context.output.write(toJsonLine(info));
+    else infos.push(info);
+  }
+  if (options.output === 'json') return;
+  if (infos.length === 0) context.note(noneText('stream', prefix, options));
+  else await context.output.write(streamTable(infos, context.columns));
+};
 
 /** Returns the note for an empty list. A token sees only the names on which it has a permission. */
 export function noneText(noun: 'stream' | 'topic', prefix: string | undefined, options: StaleCommandOptions): string {
@@ -168,30 +161,17 @@ export function streamTable(streams: readonly StreamInfo[], columns: number | un
   return formatTable(['NAME', 'PARTITION', 'RECORDS', 'FIRST SEQ', 'NEXT SEQ', 'STORED', 'LAST APPEND'], rows, columns);
 }
 
-function addDescribe(stream: Command, io: CommandIo): void {
-  const command = stream
-    .command('describe')
-    .description('show a stream: positions, sizes, configuration')
-    .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'))
-    .addHelpText(
-      'after',
-      `
+const describeHelp = `
 Examples:
   logboom stream describe web
   logboom stream describe web --output json | jq .next_seq
-`,
-    )
-    .addOption(staleOption())
-    .action((name: string, options: StaleCommandOptions) =>
-      withQueryClient(io, options, async (client) => {
-        const context = makeContext(io, options.output);
-        const { signal } = context;
-        const info = await (options.stale ? staleShard(client, name, signal) : client.streams.get(name, { signal }));
-        await printResult(context, info, description(info));
-      }),
-    );
-  withCommonOptions(command, io, ['text', 'json']);
-}
+`;
+
+const describe: Action<StaleCommandOptions, [string]> = async (client, context, [name], options) => {
+  const { signal } = context;
+  const info = await (options.stale ? staleShard(client, name, signal) : client.streams.get(name, { signal }));
+  await printResult(context, info, description(info));
+};
 
 /** GetStream with a bound reports no age, and waits for a leader if the stream is not there. */
 async function staleShard(client: LogboomClient, name: string, signal: AbortSignal): Promise<StreamInfo> {
@@ -232,17 +212,7 @@ function description(info: StreamInfo): string {
   ]).join('\n');
 }
 
-function addUpdate(stream: Command, io: CommandIo): void {
-  const command = stream
-    .command('update')
-    .description('change retention, local limits or the fencing token of a stream')
-    .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'))
-    .option('--expected-fencing-token <token>', 'update only if the stream has this token now; empty means none')
-    .option('--dry-run', 'only report what retention would delete, and what would return to the disks')
-    .addOption(yesOption())
-    .addHelpText(
-      'after',
-      `
+const updateHelp = `
 A shorter retention deletes records within seconds. The command counts them,
 asks in a terminal, and takes a snapshot for \`logboom topic recover\` if it can.
 
@@ -250,20 +220,9 @@ Examples:
   logboom stream update web --retention-age 30d --dry-run
   logboom stream update web --retention-age 30d
   logboom stream update web --fencing-token b --expected-fencing-token a
-`,
-    )
-    .action((name: string, options: UpdateOptions) =>
-      withClient(options, (client) => update(client, makeContext(io, options.output), name, options)),
-    );
-  withCommonOptions(withConfiguration(command), io, ['text', 'json']);
-}
+`;
 
-async function update(
-  client: LogboomClient,
-  context: CommandContext,
-  name: string,
-  options: UpdateOptions,
-): Promise<void> {
+const update: Action<UpdateOptions, [string]> = async (client, context, [name], options) => {
   const { fencingToken, expectedFencingToken } = options;
   const settings = settingsFromFlags(options, streamSettingNames);
   if (!hasAnySetting(settings) && fencingToken === undefined)
@@ -276,37 +235,18 @@ async function update(
     describe: description,
     print: (value, text) => printResult(context, value, text),
   });
-}
+};
 
-function addDelete(stream: Command, io: CommandIo): void {
-  const command = stream
-    .command('delete')
-    .description('delete a stream with all its records')
-    .addOption(yesOption())
-    .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'))
-    .addHelpText(
-      'after',
-      `
+const deleteHelp = `
 The command first takes a snapshot if it can, and says until when
 \`logboom topic recover\` brings the records back. Without a snapshot repository
 they are lost. Disk space is freed in the background.
 
 Examples:
   logboom stream delete web
-`,
-    )
-    .action((name: string, options: CommonOptions & AskOptions) =>
-      withClient(options, (client) => remove(client, makeContext(io, options.output), name, options)),
-    );
-  withCommonOptions(command, io, ['text', 'json']);
-}
+`;
 
-async function remove(
-  client: LogboomClient,
-  context: CommandContext,
-  name: string,
-  options: AskOptions,
-): Promise<void> {
+const remove: Action<AskOptions, [string]> = async (client, context, [name], options) => {
   const { signal } = context;
   const info = await findStream(client, name, signal);
   // A further shard that a restore has left without its topic can be deleted, even if that topic was protected.
@@ -321,15 +261,11 @@ async function remove(
   const text = `deleted stream ${name} with ${plural(nextSeq - firstSeq, 'record')}`;
   await printResult(context, { name, firstSeq, nextSeq }, text);
   for (const note of notes) context.note(note);
-}
+};
 
 export function findStream(client: LogboomClient, name: string, signal: AbortSignal): Promise<StreamInfo | undefined> {
   return client.streams.get(name, { signal }).catch((error: unknown) => {
     if (isLogboomError(error, 'STREAM_NOT_FOUND')) return undefined;
     throw error;
   });
-}
-
-export async function printResult(context: CommandContext, value: object, text: string): Promise<void> {
-  await context.output.write(context.format === 'json' ? toJsonLine(value) : `${text}\n`);
 }

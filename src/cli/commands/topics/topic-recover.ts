@@ -3,12 +3,12 @@ import type { Command } from 'commander';
 import type { LogboomClient, RecoveryGap, RecoveryPlan, RecoveryProgress } from '../../../client/index.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import { shardName } from '../../../lib/base/shards.js';
-import { makeContext, timeArgument, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
-import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { timeArgument, toJsonLine, type CommandContext, type CommonOptions } from '../../common/context.js';
 import { CommandError, setHint } from '../../common/failure.js';
 import { escapeControls, formatBytes, formatTime, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { ProgressBar } from '../../output/progress.js';
+import { withAction } from '../../common/action.js';
 import { refuseLaterErasures } from '../salvage/later-erasures.js';
 
 interface RecoverOptions extends CommonOptions {
@@ -43,18 +43,14 @@ export function addRecover(topic: Command, io: CommandIo): void {
     .requiredOption('--before <time>', 'a time just before the mistake, such as 10m', timeArgument)
     .option('--into <name>', 'append copies to this topic, which may be new')
     .option('--dry-run', 'only report what would come back')
-    .option('--despite-erasures', 'also if an erasure has missed the records')
-    .addHelpText('after', help)
-    .action((name: string, options: RecoverOptions) =>
-      withClient(options, (client) =>
-        recover(makeContext(io, options.output), client, name, options).catch((error: unknown) => {
-          if (io.interrupted.aborted) throw interruption(options.before);
-          if (isLogboomError(error)) advise(error);
-          throw error;
-        }),
-      ),
-    );
-  withCommonOptions(command, io, ['text', 'json']);
+    .option('--despite-erasures', 'also if an erasure has missed the records');
+  withAction(command, io, help, (client, context, [name]: [string], options: RecoverOptions) =>
+    recover(context, client, name, options).catch((error: unknown) => {
+      if (io.interrupted.aborted) throw interruption(options.before);
+      if (isLogboomError(error)) advise(error);
+      throw error;
+    }),
+  );
 }
 
 async function recover(
@@ -84,7 +80,7 @@ async function recover(
   }
 }
 
-async function copy(
+function copy(
   { io, signal }: CommandContext,
   client: LogboomClient,
   plan: RecoveryPlan,
@@ -93,12 +89,9 @@ async function copy(
   let done = { records: 0, bytes: 0 };
   const total = Math.max(1, plan.records);
   const bar = new ProgressBar(io.stderr, () => ({ ...done, totalBytes: undefined, share: done.records / total }));
-  bar.start();
-  try {
-    return await client.recovery.run(plan, { signal, despiteErasures, onProgress: (progress) => (done = progress) });
-  } finally {
-    bar.stop();
-  }
+  return bar.during(() =>
+    client.recovery.run(plan, { signal, despiteErasures, onProgress: (progress) => (done = progress) }),
+  );
 }
 
 function planLines(plan: RecoveryPlan): string[] {

@@ -4,19 +4,19 @@ import { shardName, topicShardsMax } from '../../../lib/base/shards.js';
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
 import type { LogboomClient, StreamInfo, TopicInfo } from '../../../client/index.js';
 import { yesOption } from '../../common/ask.js';
-import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
-import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { positiveArgument, printResult, toJsonLine, type CommonOptions } from '../../common/context.js';
 import { setHint } from '../../common/failure.js';
 import { formatBytes, formatCount, formatFields, formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { suggestName } from '../../common/stream-names.js';
 import { NameArgument } from '../../common/name-arguments.js';
+import { withAction, type Action } from '../../common/action.js';
 import { recordsIn } from '../deletion/forecast.js';
 import { prepareDeletion } from '../deletion/prepare-deletion.js';
 import { changeSettings } from './change-settings.js';
 import { retentionNotes, retentionText } from './retention-text.js';
 import { creationNotes } from './stream-tiers.js';
-import { findStream, lastAppendText, noneText, printResult, sealedRows, streamTable } from './stream.js';
+import { findStream, lastAppendText, noneText, sealedRows, streamTable } from './stream.js';
 import { addRecover } from './topic-recover.js';
 import {
   nothingToChange,
@@ -27,7 +27,7 @@ import {
   shownSettingNames,
   withSettingFlags,
 } from './topic-setting-flags.js';
-import { staleOption, withQueryClient } from '../../common/stale.js';
+import { withQueryAction } from '../../common/stale.js';
 
 interface TopicOptions extends CommonOptions {
   readonly shards?: number;
@@ -36,12 +36,7 @@ interface TopicOptions extends CommonOptions {
   readonly yes?: boolean;
 }
 
-type Action<Name> = (
-  client: LogboomClient,
-  context: CommandContext,
-  name: Name,
-  options: TopicOptions,
-) => Promise<void>;
+type TopicAction = Action<TopicOptions, [name: string]>;
 
 /** These hints replace the default ones, which refer to `logboom stream`. */
 const hints: Partial<Record<Reason, string>> = {
@@ -49,13 +44,7 @@ const hints: Partial<Record<Reason, string>> = {
   STREAM_ALREADY_EXISTS: 'Use --if-not-exists to accept the existing topic, or `logboom topic update` to change it.',
 };
 
-export function addTopicCommands(program: Command, io: CommandIo): void {
-  const topic = program
-    .command('topic')
-    .description('create, list, describe, change, delete and recover topics')
-    .addHelpText(
-      'after',
-      `
+const overview = `
 A topic consists of one or more shards, each of which is a stream: web, web#1
 and so on. A plain stream is a topic with one shard. If a change fails halfway,
 run the same command again.
@@ -67,20 +56,17 @@ Examples:
   logboom topic update web --shards 8
   logboom topic delete web
   logboom topic recover web --before 10m
-`,
-    );
-  const finish = <Name>(command: Command, action: Action<Name>, help: string): void => {
-    withCommonOptions(command, io, ['text', 'json'])
-      .addHelpText('after', help)
-      .action((name: Name, options: TopicOptions) => withClient(options, withHints(io, action, name, options)));
-  };
-  const finishQuery = <Name>(command: Command, action: Action<Name>, help: string): void => {
-    withCommonOptions(command.addOption(staleOption()), io, ['text', 'json'])
-      .addHelpText('after', help)
-      .action((name: Name, options: TopicOptions) =>
-        withQueryClient(io, options, withHints(io, action, name, options)),
-      );
-  };
+`;
+
+export function addTopicCommands(program: Command, io: CommandIo): void {
+  const topic = program
+    .command('topic')
+    .description('create, list, describe, change, delete and recover topics')
+    .addHelpText('after', overview);
+  const finish = (command: Command, action: TopicAction, help: string): Command =>
+    withAction(command, io, help, withHints(action));
+  const finishQuery = (command: Command, action: TopicAction, help: string): Command =>
+    withQueryAction(command, io, help, withHints(action));
   const named = (name: string, description: string): Command =>
     topic
       .command(name)
@@ -111,15 +97,10 @@ Examples:
   addRecover(topic, io);
 }
 
-function withHints<Name>(
-  io: CommandIo,
-  action: Action<Name>,
-  name: Name,
-  options: TopicOptions,
-): (client: LogboomClient) => Promise<void> {
-  return async (client) => {
+function withHints(action: TopicAction): TopicAction {
+  return async (client, ...given) => {
     try {
-      await action(client, makeContext(io, options.output), name, options);
+      await action(client, ...given);
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       const hint = hints[error.reason];
@@ -149,7 +130,7 @@ Examples:
   logboom topic create web --retention-age 365d --local-age 2d
 `;
 
-const create: Action<string> = async (client, context, name, options) => {
+const create: TopicAction = async (client, context, [name], options) => {
   const { shards, ifNotExists } = options;
   const settings = settingsFromFlags(options, shownSettingNames);
   const info = await client.topics.create(name, { shards, ...settings, ifNotExists, signal: context.signal });
@@ -168,7 +149,7 @@ Examples:
   logboom topic list web/ --output json
 `;
 
-const list: Action<string | undefined> = async (client, context, prefix, options) => {
+const list: Action<TopicOptions> = async (client, context, [prefix], options) => {
   const rows: string[][] = [];
   for await (const info of client.topics.list({ prefix, signal: context.signal })) {
     if (context.format === 'json') await context.output.write(toJsonLine(info));
@@ -207,7 +188,7 @@ Examples:
   logboom topic describe web --output json | jq '.shards[].next_seq'
 `;
 
-const describe: Action<string> = async (client, context, name) => {
+const describe: TopicAction = async (client, context, [name]) => {
   const info = await client.topics.get(name, { signal: context.signal });
   await printResult(context, info, description(info, context.columns));
 };
@@ -244,7 +225,7 @@ Examples:
   logboom topic update web --time auto --time-zone Europe/Berlin
 `;
 
-const update: Action<string> = async (client, context, name, options) => {
+const update: TopicAction = async (client, context, [name], options) => {
   const { shards } = options;
   const settings = settingsFromFlags(options, shownSettingNames);
   if (shards === undefined && !hasAnySetting(settings))
@@ -268,7 +249,7 @@ Examples:
   logboom topic delete web
 `;
 
-const remove: Action<string> = async (client, context, name, options) => {
+const remove: TopicAction = async (client, context, [name], options) => {
   const { signal } = context;
   let info: TopicInfo | undefined;
   let shards: readonly StreamInfo[] = [];
