@@ -26,8 +26,8 @@ test('every metric that a page names is one that a node has', async () => {
   }
 });
 
-test('the table of rights in docs/operate/security.md has every call, with the right that it takes', async () => {
-  const page = await readFile(path.join(root, 'docs/operate/security.md'), 'utf8');
+test('the table of rights in docs/reference/rights.md has every call, with the right that it takes', async () => {
+  const page = await readFile(path.join(root, 'docs/reference/rights.md'), 'utf8');
   const methods = Object.keys(methodTable);
   const table = page.slice(page.search(/^\| right +\| allows/m), page.search(/^\| no token/m));
   const rows = [...table.matchAll(/^\| (.*?) +\|(.*)$/gm)].slice(2);

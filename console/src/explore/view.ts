@@ -1,4 +1,4 @@
-/** All that Explore shows is decided by the URL. docs/read/console.md lists its parameters. */
+/** All that Explore shows is decided by the URL. docs/reference/http-api.md lists its parameters. */
 import { hrefOf, navigate, useRoute } from '../lib/router.js';
 import { logqlName } from './hits.js';
 import { filterText, nameText, parseFilter, parseSentName, toggled, type Filter, type Search } from './logql.js';

@@ -8,7 +8,7 @@ import { runHere } from '../../cli/command-runner.js';
 import { eventually } from '../../support/patience.js';
 import { isSoak } from '../../support/rounds.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
-import { configurationOf, firstTableOf, type TableRow } from '../support/doc-table.js';
+import { configurationOf, rowsUnder, type TableRow } from '../support/doc-table.js';
 import { FaultyDisk } from '../support/faulty-disk.js';
 import { copyOf, startLocalNode, type LocalNode } from '../support/local-node.js';
 import { fetchMetrics } from '../support/metrics.js';
@@ -20,7 +20,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 import { findSegments } from '../support/wal-file.js';
 import { exceedDiskShare } from './disk-share.js';
 
-const rows = firstTableOf('operate/recovery.md');
+const rows = rowsUnder('operate/recovery.md', 'Symptoms');
 const untried = new Set(rows);
 /** These take several starts of a cluster, and other files of CI go through the same events. */
 const onlyInSoak = [

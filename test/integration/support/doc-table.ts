@@ -62,10 +62,12 @@ function inShell(command: string): { code: number | null; text: string; errors: 
   return { code: status, text: stdout, errors: stderr };
 }
 
-/** The rows of the table that follows the title of a page of docs/. */
-export function firstTableOf(page: string): TableRow[] {
-  const [, table = ''] = readFileSync(path.join(import.meta.dirname, '../../../docs', page), 'utf8').split('\n\n');
-  return [...table.matchAll(/^\| (.*?) +\| (.*?) +\|/gm)]
-    .slice(2)
-    .map(([, symptom, cell]) => new TableRow(symptom!, cell!));
+/** The rows of all tables in a section of a page of docs/. A symptom is the text of its cell, without link targets. */
+export function rowsUnder(page: string, heading: string): TableRow[] {
+  const sections = readFileSync(path.join(import.meta.dirname, '../../../docs', page), 'utf8').split(/^## /m);
+  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? '';
+  return section
+    .split('\n\n')
+    .flatMap((table) => [...table.matchAll(/^\| (.*?) +\| (.*?) +\|/gm)].slice(2))
+    .map(([, symptom, cell]) => new TableRow(symptom!.replaceAll(/\[(.*?)\]\(.*?\)/g, '$1'), cell!));
 }
