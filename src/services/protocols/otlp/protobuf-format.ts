@@ -1,5 +1,5 @@
 /**
- * Decodes an ExportLogsServiceRequest into records; docs/send/ingest.md has the mapping. The bytes are walked and
+ * Decodes an ExportLogsServiceRequest into records; docs/reference/record-fields.md has the mapping. The bytes are walked and
  * ranges of them copied, because generated code makes an object of every value first.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
