@@ -250,14 +250,7 @@ export class Tiers {
 
   /** The cache keeps the function for long, so it holds no descriptor. */
   #livenessOf({ id, streamId, toSeq }: SealedSegment): () => boolean {
-    return () => {
-      try {
-        return this.#parts.replica.machine.segments.isLive({ id, streamId, toSeq });
-      } catch (error) {
-        if (!isLogboomError(error)) throw error;
-        return false;
-      }
-    };
+    return () => this.#parts.replica.machine.segments.isLive({ id, streamId, toSeq });
   }
 
   /** A replica may delete a live segment's file only if the user has set local limits, and the segment is archived. */

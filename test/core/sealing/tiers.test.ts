@@ -1,6 +1,7 @@
 /** When a replica evicts the files of its segments, and when it fetches them again. */
 import { expect, test } from 'vitest';
 import { LogboomError } from '../../../src/lib/base/errors.js';
+import { SegmentUnreadable } from '../../../src/lib/base/ports/segment-codec.js';
 import { SealingNode } from './support/sealing-node.js';
 
 async function withSegments(count: number, options = {}): Promise<SealingNode> {
@@ -214,3 +215,71 @@ test.each([false, true])(
     expect([await onDisk(node), node.status.localBytes]).toEqual([[false, false, false, false], 0]);
   },
 );
+
+/** These files are too small for a real overview to be kept, so their first bytes stand in for it. */
+async function withCache(count: number): Promise<SealingNode> {
+  const node = await archived(count);
+  node.coldOptions = { ...node.coldOptions, cacheBytes: 2 ** 20 };
+  node.codec.overview = async () => [{ offset: 0, length: 16 }];
+  await node.restart();
+  return node;
+}
+
+/** A rewrite also caches the whole of the old file, which only a purge removes at once. */
+async function overviewIds({ disk }: SealingNode): Promise<number[]> {
+  const ids: number[] = [];
+  for (const name of (await disk.exists('/data/cold-cache')) ? await disk.list('/data/cold-cache') : []) {
+    const file = await disk.open(`/data/cold-cache/${name}`, 'read');
+    if ((await file.read(new Uint8Array(17), 0)) === 16) ids.push(parseInt(name));
+    await file.close();
+  }
+  return ids.sort((a, b) => a - b);
+}
+
+const idsOf = (node: SealingNode): number[] => node.sealed.map(({ id }) => id);
+
+test('the cache lets go of the overview of a segment that is rewritten or deleted, and not of a live one', async () => {
+  const node = await withCache(3);
+  await limit(node, { localBytes: 1 });
+  const ids = idsOf(node);
+  expect(await overviewIds(node)).toEqual(ids);
+  const streamId = node.partition.view('app').id;
+  node.partition.run({ type: 'erase-records', streamId, ranges: [0, 1] });
+  await node.tick(10);
+  expect(idsOf(node)).not.toContain(ids[0]);
+  await node.tick(35);
+  expect(await overviewIds(node)).toEqual(ids.slice(1));
+  node.partition.run({ type: 'set-first-seq', streamId, firstSeq: 4 });
+  await node.tick(35);
+  expect(await overviewIds(node)).toEqual(ids.slice(2));
+});
+
+test('the overview of a segment that an erasure rewrites during its eviction does not reach the cache', async () => {
+  const node = await withCache(1);
+  const [before] = idsOf(node);
+  const { files } = node.segments;
+  const read = files.read.bind(files);
+  let resume: (() => void) | undefined;
+  files.read = async (segment, offset, length) => {
+    const bytes = await read(segment, offset, length);
+    if (length === 16) await new Promise<void>((resolve) => (resume = resolve));
+    return bytes;
+  };
+  await limit(node, { localBytes: 1 });
+  node.partition.run({ type: 'erase-records', streamId: node.partition.view('app').id, ranges: [0, 1] });
+  await node.tick(10);
+  expect(idsOf(node)).not.toContain(before);
+  resume!();
+  await node.tick(2);
+  expect(await overviewIds(node)).toEqual([]);
+});
+
+test('a full disk or an unreadable overview does not hold up an eviction', async () => {
+  const node = await withCache(2);
+  const overview = node.codec.overview.bind(node.codec);
+  node.codec.overview = (path) =>
+    path.includes(`/${idsOf(node)[0]}-`) ? Promise.reject(new SegmentUnreadable('damaged')) : overview(path);
+  node.disk.freeBytes = async () => -1;
+  await limit(node, { localBytes: 1 });
+  expect([await onDisk(node), await overviewIds(node)]).toEqual([[false, false], []]);
+});

@@ -189,6 +189,23 @@ test('what is kept of evicted files stays within the bound, while their segments
   expect(await bench.read(segments[5]!, 19 * block + 5, 100, true)).toBe(1);
 });
 
+test('while the replica cannot be read, nothing of an evicted file is added, and what is kept stays', async () => {
+  const bench = await ColdBench.open({ cacheBytes: 4 * block });
+  let isReadable = true;
+  const isLive = (): boolean => {
+    if (isReadable) return true;
+    throw new LogboomError('STATE_STORE_FAILED', 'the store is being reopened');
+  };
+  const [first, second] = [bench.put(1, 20 * block), bench.put(2, 20 * block)];
+  const keep = (segment: typeof first): Promise<void> =>
+    bench.cold.keep(segment, { offset: 0, bytes: bench.objects.get(segment.id)!.subarray(0, block) }, isLive);
+  await keep(first);
+  isReadable = false;
+  await expect(keep(second)).rejects.toThrow('being reopened');
+  await bench.clock.advance(60_000);
+  expect([await bench.read(first, 0, 100, true), await bench.read(second, 0, 100, true)]).toEqual([0, 1]);
+});
+
 test('a purge is done only when a power loss cannot bring back a file', async () => {
   const parent = await temporaryDirectory();
   const bench = await ColdBench.open({ cacheBytes: 8 * block }, parent);

@@ -79,6 +79,8 @@ export class SealingNode {
     metrics: noMetrics,
   };
   featureLevel = 3;
+  /** A change takes effect at a restart. */
+  coldOptions = uncachedOptions;
   /** This node has replica 1. */
   voters = [1];
   /** What the other replicas answer. */
@@ -189,7 +191,7 @@ export class SealingNode {
       files: await SegmentFiles.open(environment, '/data/1.segments'),
       batchTools: environment,
       cache: new SegmentCache(this.codec),
-      coldCache: new ColdCache(environment, space, uncachedOptions, '/data/cold-cache'),
+      coldCache: new ColdCache(environment, space, this.coldOptions, '/data/cold-cache'),
       ask: (_partition, to, request, { signal }) => this.ask(signal, to, request),
       peers: () => this.voters.slice(1).map(asReplicaId),
       fromRepository: async ({ id }) => {

@@ -1,7 +1,7 @@
 /** Reads the bytes of the segments of which a replica has no file, through the node's cache. */
 import { setMaxListeners } from 'node:events';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
-import type { LogboomError } from '../../../../lib/base/errors.js';
+import { isLogboomError, type LogboomError } from '../../../../lib/base/errors.js';
 import type {
   ByteRange,
   ColdReadOptions,
@@ -26,6 +26,16 @@ const width = 16;
 const repairedMax = 256;
 
 const wholeOf = ({ fileBytes }: PlacedSegment): ByteRange => ({ offset: 0, length: fileBytes });
+
+/** A store that is being reopened must not cost the cache what it cannot get back without requests. */
+const trueIfUnknown = (isLive: () => boolean) => (): boolean => {
+  try {
+    return isLive();
+  } catch (error) {
+    if (!isLogboomError(error)) throw error;
+    return true;
+  }
+};
 
 export class ColdReads implements ColdSegments {
   readonly #cache: ColdCache;
@@ -79,10 +89,14 @@ export class ColdReads implements ColdSegments {
     return results;
   }
 
-  /** Caches a range of a file that is being evicted, for as long as the segment is live and the cache has room. */
+  /**
+   * Caches a range of a file that is being evicted, for as long as the segment is live and the cache has room.
+   *
+   * @param isLive throws a LogboomError while the replica cannot be read, and so does this method
+   */
   async keep(segment: PlacedSegment, range: FetchedRange, isLive: () => boolean): Promise<void> {
     // No wait lies between this check and the new entry, so the purge of an erasure cannot miss the entry.
-    if (!this.signal.aborted && isLive()) await this.#cache.put(this.#keyOf(segment), range, isLive);
+    if (!this.signal.aborted && isLive()) await this.#cache.put(this.#keyOf(segment), range, trueIfUnknown(isLive));
   }
 
   reserve(bytes: number, signal: AbortSignal): Promise<() => void> {
