@@ -11,6 +11,7 @@ import { GroupReader } from '../segment/group-reader.js';
 import { unreadable } from '../segment/part.js';
 import type { SegmentFile } from '../segment/segment-file.js';
 import { sourcesOfBlock } from '../segment/source-totals.js';
+import { failsBySummary } from '../segment/ruling-out.js';
 import type { WantedRecords } from '../common/wanted-records.js';
 import { manyTopics } from '../records/fields.js';
 
@@ -66,6 +67,7 @@ export class SegmentBlocks {
    * were checked
    */
   select(pipeline: QueryPipeline, period: SegmentPeriod): number[] {
+    if (failsBySummary(this.#file, this.topic, pipeline)) return [];
     const filters = this.#filters;
     const numbers: number[] = [];
     let needed: RangesNeeded | undefined;

@@ -20,6 +20,13 @@ const escapedColors: readonly Literal[] = ['\\u001b', '\\x1b'].map((text) => ({
 /** A record has its fields in its labels and attributes, and in its line. */
 export type FieldPlace = 'fields' | 'lines';
 
+/** A search for a field also looks for its value in the text, and those stripes then serve the field too. */
+const textsFirst = (parts: readonly IndexCondition[]): IndexCondition[] =>
+  parts.toSorted((a, b) => Number(isOfText(b)) - Number(isOfText(a)));
+
+const isOfText = (condition: IndexCondition): boolean =>
+  'parts' in condition ? condition.parts.every(isOfText) : condition.type === 'text';
+
 export class BlockFilters {
   readonly #file: SegmentFile;
   readonly #blocks: readonly Block[];
@@ -49,8 +56,10 @@ export class BlockFilters {
     switch (condition.type) {
       case 'all':
         return idsFirst(condition.parts).every((part) => this.mayMeet(block, part));
-      case 'any':
-        return condition.parts.some((part) => this.mayMeet(block, part));
+      case 'any': {
+        const parts = this.#file.isLocal ? condition.parts : textsFirst(condition.parts);
+        return parts.some((part) => this.mayMeet(block, part));
+      }
       case 'text': {
         const { literal } = condition;
         if (this.#mayHaveGrams(block, literal) && this.#mayHaveWords(block, literal)) return true;
@@ -58,6 +67,7 @@ export class BlockFilters {
         return looksAtFields && !this.#hasIds && this.#oddNamesOf(block).mayHideText(literal.isPlain === true);
       }
       case 'odd': {
+        if (condition.part.type === 'text' && this.#failsByFetchedIds(block, condition.part.literal)) return false;
         if (!this.#mayListOdd(block, condition.names)) return false;
         return this.#oddNamesOf(block).mayHaveUnkeyed(condition.names) && this.mayMeet(block, condition.part);
       }
@@ -68,6 +78,7 @@ export class BlockFilters {
       case 'attribute':
         return this.#mayHaveAttribute(block, condition.name);
       case 'value': {
+        if (this.#failsByFetchedIds(block, condition.literal)) return false;
         const keys = this.#hasIds && asksForHash(condition) ? undefined : keysOfValue(condition);
         const mayHaveValue = this.#mayHaveValue(block, keys);
         // The words of a value tell less than its key, and take longer to read.
@@ -90,7 +101,12 @@ export class BlockFilters {
    * @param names the field's LogQL name, and then those of its parents
    */
   mayLackValues(block: number, place: FieldPlace, names: readonly string[]): boolean {
-    if (!this.#mayListOdd(block, names)) return false;
+    // The group's lists cost no request once they are fetched, and mostly make the filter's stripes needless.
+    if (this.#file.hasFetchedRuns && this.#has(block, 'oddNames') && !this.#mayBeOdd(block, place, names)) return false;
+    return this.#mayListOdd(block, names) && this.#mayBeOdd(block, place, names);
+  }
+
+  #mayBeOdd(block: number, place: FieldPlace, names: readonly string[]): boolean {
     const group = this.#oddNamesOf(block);
     return place === 'fields' ? group.mayBeOddInFields(names) : group.mayBeOddInLines(names);
   }
@@ -117,9 +133,18 @@ export class BlockFilters {
     return ((this.#blocks[block] as Block).traits & blockTraits[trait]) !== 0;
   }
 
-  #mayHaveGrams(block: number, literal: Literal): boolean {
+  #keysOf(block: number, literal: Literal): ReturnType<typeof needleOf>['keys'] {
     const { keys, foldingKeys } = needleOf(literal);
-    const { grams, ids, olderGrams } = this.#has(block, 'foldingLetters') ? foldingKeys : keys;
+    return this.#has(block, 'foldingLetters') ? foldingKeys : keys;
+  }
+
+  /** A block that the fetched stripes of ids rule out needs no request for a stripe of values. */
+  #failsByFetchedIds(block: number, literal: Literal): boolean {
+    return !this.#file.isLocal && !this.#filtersOf('ids').passes(block, this.#keysOf(block, literal).ids);
+  }
+
+  #mayHaveGrams(block: number, literal: Literal): boolean {
+    const { grams, ids, olderGrams } = this.#keysOf(block, literal);
     if (!this.#hasIds) return this.#filtersOf('grams').mayHoldAll(block, olderGrams);
     return this.#filtersOf('ids').mayHoldAll(block, ids) && this.#filtersOf('grams').mayHoldAll(block, grams);
   }
@@ -172,7 +197,7 @@ class StripedFilters {
   }
 
   mayHoldAll(block: number, keys: Int32Array): boolean {
-    if (!this.#passes(block, keys)) return false;
+    if (!this.passes(block, keys)) return false;
     if (this.#file.isLocal || !this.#hasFilter(block)) return true;
     const stripes = this.#nextStripes.get(keys) ?? this.#chooseStripes(keys);
     this.#nextStripes.set(keys, stripes);
@@ -186,13 +211,14 @@ class StripedFilters {
     return false;
   }
 
-  #hasFilter(block: number): boolean {
-    return (this.#shapes[block] as FilterShape).stripeBytes > 0;
-  }
-
-  #passes(block: number, keys: Int32Array): boolean {
+  /** Works like `mayHoldAll`, but asks for no stripe that is yet to be fetched. */
+  passes(block: number, keys: Int32Array): boolean {
     for (let at = 0; at < keys.length; at += 1) if (!this.#mayHold(block, keys[at] as number)) return false;
     return true;
+  }
+
+  #hasFilter(block: number): boolean {
+    return (this.#shapes[block] as FilterShape).stripeBytes > 0;
   }
 
   /** A stripe that is yet to be fetched rules nothing out. */
@@ -214,7 +240,7 @@ class StripedFilters {
       isFetched: this.#file.has(this.#partOf(key)),
     }));
     if (needle.every(({ isFetched }) => isFetched)) return [];
-    const left = this.#shapes.filter((_, block) => this.#hasFilter(block) && this.#passes(block, keys));
+    const left = this.#shapes.filter((_, block) => this.#hasFilter(block) && this.passes(block, keys));
     // The stripes lie next to each other, and so they take one request.
     return nextWindows(needle, this.#keysPerRound, left.length).flatMap(([first, last]) =>
       parts.slice(first, last + 1),

@@ -10,9 +10,9 @@ const directoryBytes = { fixed: 256, stripe: 13, group: 96, block: 55 };
 const stripeCount = Object.values(stripeCounts).reduce((sum, count) => sum + count);
 const groupBlocks = 12;
 /** The list of words lies before the directory, and comes with it if it is this small. */
-const wordBytes = { shareOfFile: 1 / 512, max: 16 * 2 ** 10 };
+const wordBytes = { shareOfFile: 1 / 320, max: 20 * 2 ** 10 };
 /** Parts that may not be needed are fetched with their neighbours only if all of them lie within this many bytes. */
-const clusterBytesMax = 64 * 2 ** 10;
+export const clusterBytesMax = 64 * 2 ** 10;
 
 /** Returns the range that most likely has the trailer and the directory, so that they take one request. */
 export function endOf(

@@ -2,21 +2,18 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { beforeAll, expect, test } from 'vitest';
-import { dayMs, type Subjects } from '../../../../bench/month/company.js';
-import { allTime } from '../../../../src/services/query/common/records.js';
-import type { ShardResult, ShardSearch } from '../../../../src/services/query/common/shard-search.js';
-import { compileText } from '../../../../src/services/query/language/compile.js';
-import type { LeafRange } from '../../../../src/services/query/metrics/push-down.js';
-import { SampleTable } from '../../../../src/services/query/metrics/sample-table.js';
+import type { Subjects } from '../../../../bench/month/company.js';
+import type { ShardSearch } from '../../../../src/services/query/common/shard-search.js';
 import { fieldListOf } from '../../../../src/services/query/segment/field-list.js';
 import { overviewOf } from '../../../../src/services/query/segment/overview.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
 import { ColdBench } from '../../../core/partition/segments/cold-bench.js';
 import {
+  answerOf,
+  count,
   earlierSubjects,
-  endMs,
   invoiceOf,
-  limits,
+  lines,
   MonthInRepository,
   writeMonth,
   type Month,
@@ -30,46 +27,20 @@ beforeAll(() => {
   return () => rmSync(folder, { recursive: true });
 }, 300_000);
 
-const lines = (typed: string): ShardSearch => ({
-  type: 'hits',
-  query: compileText(typed).query,
-  time: allTime,
-  direction: 'backward',
-  limit: 100,
-  bytesMax: 1e9,
-});
-
-const stepNanos = 6n * 3600n * 10n ** 9n;
-const graph = (query: string): ShardSearch => ({
-  type: 'samples',
-  query,
-  leaf: 0,
-  steps: { firstNanos: BigInt(endMs - 30 * dayMs) * 10n ** 6n + stepNanos, stepNanos, count: 120 },
-});
-const count = (typed: string, by: string): ShardSearch =>
-  graph(`sum by (${by}) (count_over_time(${compileText(typed).query} [6h]))`);
-
 const earlier = [2, 3, 4, 5].map(earlierSubjects);
 const elsewhere = (typedOf: (subjects: Subjects) => string) => () => earlier.map((each) => lines(typedOf(each)));
-
-function answerOf({ hits, partial }: ShardResult): unknown {
-  const table = new SampleTable({ operation: 'count_over_time' } as LeafRange, limits);
-  table.addPartial(partial);
-  const series = table.labelSets().map(({ key }) => key);
-  return { seqs: hits.map(({ seq }) => seq), series: series.sort(), samples: table.states.map(String).sort() };
-}
 
 /** The requests and the kB for a segment. A row may take four times the bytes that it took in release 0.5.0. */
 const kinds: [name: string, requestsMax: number, kilobytesBefore: number, searches: () => ShardSearch[]][] = [
   ['absent words', 1, 13, () => ['OOMKilled', 'segfault', 'deadlock detected'].map(lines)],
   ['request ids', 2, 90, elsewhere(({ request }) => request)],
-  ['request ids, by field', 2.3, 91, elsewhere(({ request }) => `request_id:${request}`)],
+  ['request ids, by field', 2.2, 91, elsewhere(({ request }) => `request_id:${request}`)],
   ['order numbers', 2.9, 97, elsewhere(({ order }) => `"${order}"`)],
   ['short hashes', 2.3, 74, elsewhere(({ job }) => job)],
   ['addresses', 2.3, 139, elsewhere(({ address }) => address)],
   ['users', 3.9, 95, elsewhere(({ user }) => `user=${user}`)],
   ['numbers of a counter', 2.5, 83, () => [612_345, 745_678, 901_234].map(invoiceOf).map(lines)],
-  ['pods that are gone', 4.7, 95, elsewhere(({ pod }) => `pod:${pod}`)],
+  ['pods that are gone', 2, 95, elsewhere(({ pod }) => `pod:${pod}`)],
   ['selectors of such pods', 2.8, 20, elsewhere(({ pod }) => `{pod="${pod}"}`)],
   [
     'ids that are found',

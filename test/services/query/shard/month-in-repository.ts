@@ -1,15 +1,19 @@
 /** Segments of the benchmarks' month, in their real size, behind a node's cold cache and a repository that counts. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { crc32 } from '@node-rs/crc32';
-import { readPieces } from '../../../../bench/corpus/corpus.js';
+import { madeUpLogs } from '../../../../bench/corpus/made-up.js';
 import { Company, dayMs, type Subjects } from '../../../../bench/month/company.js';
 import type { StreamView } from '../../../../src/core/streams/index.js';
 import { ByteBuffer } from '../../../../src/lib/base/byte-buffer.js';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { weightOf, type PlacedSegment } from '../../../../src/lib/base/ports/segment-codec.js';
 import { RecordSetWriter, writeLabels, writeTimestamp } from '../../../../src/lib/records/writer.js';
+import { allTime } from '../../../../src/services/query/common/records.js';
 import type { SearchIndex, SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { LocalShard, ShardResult, ShardSearch } from '../../../../src/services/query/common/shard-search.js';
+import { compileText } from '../../../../src/services/query/language/compile.js';
+import type { LeafRange } from '../../../../src/services/query/metrics/push-down.js';
+import { SampleTable } from '../../../../src/services/query/metrics/sample-table.js';
 import { mergeSamplesTask } from '../../../../src/services/query/metrics/tasks.js';
 import type { SegmentsInput } from '../../../../src/services/query/scan/segment-search.js';
 import { scanTasks, searchSegmentsTask } from '../../../../src/services/query/scan/tasks.js';
@@ -17,12 +21,14 @@ import type { WholeBatch } from '../../../../src/services/query/segment/batch-fa
 import { encodeSegment } from '../../../../src/services/query/segment/write/encode.js';
 import { Searcher } from '../../../../src/services/query/shard/searcher.js';
 import { signal, type ColdBench } from '../../../core/partition/segments/cold-bench.js';
+import { SeededRandom } from '../../../integration/support/random.js';
 import { inlineWorkers } from '../../../support/query.js';
 import { alone } from './alone.js';
 
 export const endMs = 20_800 * dayMs;
 
-const { pieces } = readPieces();
+/** The counts of requests depend on the lines, so these are the same whatever logs the benchmarks are given. */
+const pieces = [...madeUpLogs(4_500_000, new SeededRandom(1))].sort((a, b) => a.service.localeCompare(b.service, 'en'));
 
 /** Returns a company that has written this share of a month of 10 GB. */
 function companyAt(share: number, seed: number): Company {
@@ -98,14 +104,40 @@ const workers = inlineWorkers([
   ...scanTasks,
   mergeSamplesTask,
 ]);
-export const limits = { series: 1000, resultBytes: 2 ** 24 };
+const limits = { series: 1000, resultBytes: 2 ** 24 };
+
+export const lines = (typed: string): ShardSearch => ({
+  type: 'hits',
+  query: compileText(typed).query,
+  time: allTime,
+  direction: 'backward',
+  limit: 100,
+  bytesMax: 1e9,
+});
+
+const stepNanos = 6n * 3600n * 10n ** 9n;
+const graph = (query: string): ShardSearch => ({
+  type: 'samples',
+  query,
+  leaf: 0,
+  steps: { firstNanos: BigInt(endMs - 30 * dayMs) * 10n ** 6n + stepNanos, stepNanos, count: 120 },
+});
+export const count = (typed: string, by: string): ShardSearch =>
+  graph(`sum by (${by}) (count_over_time(${compileText(typed).query} [6h]))`);
+
+export function answerOf({ hits, partial }: ShardResult) {
+  const table = new SampleTable({ operation: 'count_over_time' } as LeafRange, limits);
+  table.addPartial(partial);
+  const series = table.labelSets().map(({ key }) => key);
+  return { seqs: hits.map(({ seq }) => seq), series: series.sort(), samples: table.states.map(String).sort() };
+}
 
 export class MonthInRepository {
   readonly placed: readonly PlacedSegment[];
   readonly #segments: readonly SearchSegment[];
   readonly #bench: ColdBench;
 
-  constructor({ segments }: Month, bench: ColdBench) {
+  constructor({ segments }: Pick<Month, 'segments'>, bench: ColdBench) {
     this.#segments = segments;
     this.#bench = bench;
     this.placed = segments.map(({ path }, id) => bench.put(id, readFileSync(path)));
