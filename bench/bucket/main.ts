@@ -26,7 +26,7 @@ import { startBucket } from '../tiers/bucket.js';
 import { say } from '../tiers/nodes.js';
 import { BucketCluster, until } from './cluster.js';
 
-const sample = / (an absent word|a request id|an order number|a pod that is gone)$|^count (the hist|a comparison)/;
+const sample = /^look-up (an absent word|a request id|an order number|a pod that is gone)$|^count (the hist|a compar)/;
 
 const flags = benchCommand('bucket')
   .addOption(repeatable('--parts <list>', 'what to measure', ['grow', 'search']))
@@ -106,7 +106,7 @@ async function measureQuestion(name: string, question: Question, expected: numbe
   return requests;
 }
 
-async function measureSearches(): Promise<void> {
+async function measureSearches(storedBytes: number): Promise<void> {
   const chosen = Object.entries(questionsOf(subjects))
     .flatMap(([kind, all]) => all.map((question) => ({ name: `${kind} ${question.name}`, question })))
     .filter(({ name }) => flags.only.test(name));
@@ -117,7 +117,8 @@ async function measureSearches(): Promise<void> {
   await cluster.first.client.topics.update(topic, { localBytes: 1 });
   await until('all files are evicted', async () => {
     await cluster.snapshot();
-    return Math.max(...(await cluster.sums('sealing_local_bytes'))) === 0;
+    // The metric also counts the few files of the system's own streams, which stay.
+    return Math.max(...(await cluster.sums('sealing_local_bytes'))) < storedBytes / 1000;
   });
   note('segments', segments);
   const requests: number[] = [];
@@ -129,6 +130,7 @@ async function measureSearches(): Promise<void> {
 try {
   cpSync(data, cluster.dataDirectoryOf(0), { recursive: true });
   await cluster.growTo(1);
+  await until('the node has counted its files', async () => (await cluster.sums('sealing_local_bytes'))[0] !== 0);
   const [storedBytes = 0] = await cluster.sums('sealing_local_bytes');
   note('sealed, MB', storedBytes / 1e6);
   say('taking the first snapshot');
@@ -138,7 +140,7 @@ try {
   });
   note('the first snapshot, s', await secondsOf(() => cluster.snapshot()));
   if (flags.parts.includes('grow')) await measureGrowth(storedBytes);
-  if (flags.parts.includes('search')) await measureSearches();
+  if (flags.parts.includes('search')) await measureSearches(storedBytes);
 } finally {
   await cluster.stop();
   report.print(flags.json);
