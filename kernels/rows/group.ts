@@ -163,14 +163,18 @@ function readLabels(start: i32, end: i32): void {
   if (setStart > start) labels.add(topicName.start(0), topicName.end(0), start + 2, setStart);
   else labels.add(topicName.start(0), topicName.end(0), topic.start, topic.end);
   labels.read(setStart, end, topicName);
+  // The names of attributes depend on the labels.
+  attributes.clear();
 }
 
 /** Returns the size of the shape if its attributes are a change, and otherwise 0. */
 function readAttributes(shape: i32): i32 {
   let start = shapes.start(shape);
   for (let holes = byteAt(start++); holes !== 0; start++) if (byteAt(start) < 0x80) holes >>= 2;
-  attributes.clear();
-  attributes.read(start, shapes.end(shape), labels.names);
+  if (!attributes.readNewValues(start, shapes.end(shape))) {
+    attributes.clear();
+    attributes.read(start, shapes.end(shape), labels.names);
+  }
   const names = attributes.names;
   for (let index = 0; index < names.size; index++)
     attributes.value(index).column = attributeColumns.columnOf(names.start(index), names.end(index));

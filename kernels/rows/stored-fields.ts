@@ -2,7 +2,7 @@
  * The labels or the attributes of a record, under their LogQL names. The twins are src/services/query/records/fields.ts,
  * and `levelOfFields` in src/lib/parsers/level.ts.
  */
-import { Ascii, byteAt, Bytes, isAlphanumeric, isAscii, isDigit, newResult } from '../base/bytes';
+import { areEqual, Ascii, byteAt, Bytes, isAlphanumeric, isAscii, isDigit, newResult } from '../base/bytes';
 import { Dictionary } from '../base/dictionary';
 import * as host from '../base/host';
 import { create, Lifetime } from '../base/memory';
@@ -18,12 +18,18 @@ import { attributeKeyTag, attributeTag, attributeValueTag, contentStart, readDel
 
 const levelKeyBytesMax = 256;
 const levelValueBytesMax = 16;
+/** TypeScript reads as many UTF-16 units of a value as the kernel reads bytes. */
+const askedValueBytesMax = 4 * levelValueBytesMax;
+const answeredBytesMax = 1 << 16;
 const ofFields = changetype<StatedLevel>(memory.data(offsetof<StatedLevel>()));
 
 @unmanaged
 class Value {
   start: i32;
   end: i32;
+  /** An attribute's key was sent as these bytes, with its tag and length. */
+  sentKey: i32;
+  sentKeyBytes: i32;
   /** The caller may keep an attribute's column here. */
   column: Column | null;
 }
@@ -49,11 +55,14 @@ export class StoredFields {
   names: Dictionary;
   statedLevel: i32;
   hintedLevel: i32;
+  private hasRepeatedName: boolean;
   private values: Bytes;
   private oddFields: Bytes;
   private name: Bytes;
   private rewritten: Bytes;
   private decoded: Bytes;
+  /** TypeScript has weighed these lists of fields. The note is its answer. */
+  private answered: Dictionary;
 
   static create(): StoredFields {
     const fields = create<StoredFields>(Lifetime.Segment);
@@ -63,6 +72,7 @@ export class StoredFields {
     fields.name = Bytes.create();
     fields.rewritten = Bytes.create();
     fields.decoded = Bytes.create();
+    fields.answered = Dictionary.create(Lifetime.Segment);
     return fields;
   }
 
@@ -73,6 +83,7 @@ export class StoredFields {
 
   clear(): void {
     if (this.names.size > 0) this.names.clear();
+    this.hasRepeatedName = false;
     this.values.clear();
     this.oddFields.clear();
   }
@@ -81,7 +92,10 @@ export class StoredFields {
   add(nameStart: i32, nameEnd: i32, start: i32, end: i32): i32 {
     const count = this.names.size;
     const entry = this.names.add(nameStart, nameEnd);
-    if (entry < count) return entry;
+    if (entry < count) {
+      this.hasRepeatedName = true;
+      return entry;
+    }
     const value = changetype<Value>(this.values.extend(valueBytes));
     value.start = start;
     value.end = end;
@@ -119,10 +133,32 @@ export class StoredFields {
       if (!this.readShortest(out, host.rewriteAttributes(start, end, out), taken)) unreachable();
     }
     this.findLevel();
-    if (this.statedLevel !== undecided) return;
-    const levels = host.levelOfFields(changetype<i32>(this.write()));
-    this.statedLevel = levels & 0xff;
-    this.hintedLevel = levels >> 8;
+  }
+
+  /**
+   * Works like `clear` and `read` with the same `taken` as before, for attributes in which only the values are new. This
+   * saves making their names again. For other attributes it returns false, and `clear` must follow.
+   */
+  readNewValues(at: i32, end: i32): boolean {
+    if (this.hasRepeatedName) return false;
+    for (let index = 0; index < this.names.size; index++) {
+      if (at === end || byteAt(at) !== attributeTag || (at = readDelimited(at, end)) === unreadable) return false;
+      const value = this.value(index);
+      const keyEnd = contentStart + value.sentKeyBytes;
+      if (keyEnd >= at || !areEqual(contentStart, value.sentKey, value.sentKeyBytes)) return false;
+      if (!readValue(keyEnd, at) || contentStart === at) return false;
+      if (isArray(contentStart, at) !== isArray(value.start, value.end)) return false;
+      value.start = contentStart;
+      value.end = at;
+    }
+    if (at < end) return false;
+    for (let place = this.oddFields.start; place < this.oddFields.end; place += oddFieldBytes) {
+      const field = changetype<OddField>(place);
+      field.start = this.value(field.name).start;
+      field.end = this.value(field.name).end;
+    }
+    this.findLevel();
+    return true;
   }
 
   /** Returns false at the first field that is no valid attribute in its usual encoding. */
@@ -130,36 +166,38 @@ export class StoredFields {
     while (at < end) {
       if (byteAt(at) !== attributeTag || (at = readDelimited(at, end)) === unreadable) return false;
       if (byteAt(contentStart) !== attributeKeyTag) return false;
-      const keyEnd = readDelimited(contentStart, at);
+      const sentKey = contentStart;
+      const keyEnd = readDelimited(sentKey, at);
       const keyStart = contentStart;
       if (keyEnd === unreadable || !isUtf8(keyStart, keyEnd)) return false;
       if (keyEnd === at) continue;
-      if (byteAt(keyEnd) !== attributeValueTag || readDelimited(keyEnd, at) !== at || !isUtf8(contentStart, at))
-        return false;
+      if (!readValue(keyEnd, at)) return false;
       if (contentStart === at) continue;
       const name = writeName(this.name.clear(), keyStart, keyEnd);
-      this.addNamed(name, contentStart, at, taken);
+      const value = this.value(this.addNamed(name, contentStart, at, taken));
+      value.sentKey = sentKey;
+      value.sentKeyBytes = keyEnd - sentKey;
     }
     return true;
   }
 
-  /** @inline */
-  private addNamed(name: Bytes, start: i32, end: i32, taken: Dictionary): void {
+  /** Returns the entry of the name. @inline */
+  private addNamed(name: Bytes, start: i32, end: i32, taken: Dictionary): i32 {
     const plainLength = name.length;
     let suffixes = 0;
     for (; taken.find(name.start, name.end) >= 0; suffixes++) name.ascii('_extracted');
     const count = this.names.size;
     const entry = this.add(name.start, name.end, start, end);
-    const isArray = byteAt(start) === Ascii.OpenBracket && byteAt(end - 1) === Ascii.CloseBracket;
-    const hasOddName = isArray || entry < count || suffixes > 1;
+    const hasOddName = isArray(start, end) || entry < count || suffixes > 1;
     const isOdd = hasOddName || suffixes > 0 || namesLine(name.start, name.end) || isInBase64(name.start, name.end);
-    if (derivedVersion < 3 || !isOdd) return;
+    if (derivedVersion < 3 || !isOdd) return entry;
     const field = changetype<OddField>(this.oddFields.extend(oddFieldBytes));
     field.name = entry;
     field.plainLength = plainLength;
     field.hasOddName = hasOddName;
     field.start = start;
     field.end = end;
+    return entry;
   }
 
   private findLevel(): void {
@@ -177,16 +215,49 @@ export class StoredFields {
       if (role === KeyRole.None && this.hintedLevel === noLevel) this.hintedLevel = termAt(start, end).level;
     }
     this.statedLevel = ofFields.level;
+    if (this.statedLevel !== undecided) return;
+    const levels = this.askForLevels();
+    this.statedLevel = levels & 0xff;
+    this.hintedLevel = levels >> 8;
   }
 
-  private write(): Bytes {
+  /** Many loggers write their levels as numbers, and a call for each record would cost a fifth of the build. */
+  private askForLevels(): i32 {
+    const fields = this.writeLevelFields();
+    const answered = this.answered;
+    const known = answered.find(fields.start, fields.end);
+    if (known >= 0) return answered.entry(known).note;
+    const levels = host.levelOfFields(changetype<i32>(fields));
+    if (answered.content.length < answeredBytesMax)
+      answered.entry(answered.add(fields.start, fields.end)).note = levels;
+    return levels;
+  }
+
+  /** Leaves out what cannot change the level, so that records with other values have the same list. */
+  private writeLevelFields(): Bytes {
     const out = newResult();
     for (let index = 0; index < this.names.size; index++) {
-      out.sized(this.names.start(index), this.names.end(index));
-      out.sized(this.value(index).start, this.value(index).end);
+      const nameStart = this.names.start(index);
+      const nameEnd = this.names.end(index);
+      const term = termAt(nameStart, nameEnd);
+      if (term.role === KeyRole.Message) continue;
+      if (!term.isKey && !endsLevelKey(startOfLastWord(nameStart, nameEnd), nameEnd)) continue;
+      const value = this.value(index);
+      out.sized(nameStart, nameEnd);
+      out.sized(value.start, min(value.end, value.start + askedValueBytesMax));
     }
     return out;
   }
+}
+
+/** Whether the rest of an attribute is a valid value, which then begins at `contentStart`. @inline */
+function readValue(at: i32, end: i32): boolean {
+  return byteAt(at) === attributeValueTag && readDelimited(at, end) === end && isUtf8(contentStart, end);
+}
+
+/** @inline */
+function isArray(start: i32, end: i32): boolean {
+  return byteAt(start) === Ascii.OpenBracket && byteAt(end - 1) === Ascii.CloseBracket;
 }
 
 /** The value of this attribute is the name of the field that became the line. @inline */

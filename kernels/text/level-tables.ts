@@ -33,6 +33,8 @@ export class Term {
   role: u8;
   /** A longer key that ends in this word, such as `app_level`, gives a hint. */
   givesHint: boolean;
+  /** A key without a role may still show how to read another. */
+  isKey: boolean;
 }
 
 const termBytes = 64;
@@ -129,4 +131,5 @@ export function defineLevelKey(start: i32, end: i32, role: u8, givesHint: boolea
   const term = addTerm(start, end);
   term.role = role;
   term.givesHint = givesHint;
+  term.isKey = true;
 }

@@ -82,3 +82,17 @@ export function linesBeyondCaches(): Line[] {
     ...(at % 2 === 0 && { timeNanos: BigInt(at) }),
   }));
 }
+
+/** Neighbours mostly have the same attributes with other values, as the records of JSON with a message field do. */
+export function linesWithLikeAttributes(random: SeededRandom, count: number): Line[] {
+  const of = (...lists: string[][]): string => random.pick(random.pick(lists));
+  const someKeys = (): string[] =>
+    Array.from({ length: random.below(5) }, () => of(keys, levelKeys, ['_message_field', 'topic_extracted']));
+  const value = (): string => of(levels, numbers, numbers, words, ['', '[1]', '[2]', `info${'語'.repeat(30)}`]);
+  const labels = { a: 'web' };
+  let names = someKeys();
+  return Array.from({ length: count }, () => {
+    if (random.below(8) === 0) names = random.pick([someKeys(), names.slice(0, -1), [...names, of(keys)]]);
+    return { value: 'up', labels, attributes: Object.fromEntries(names.map((name) => [name, value()])) };
+  });
+}

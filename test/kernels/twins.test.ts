@@ -38,7 +38,7 @@ import { textOfIds } from '../services/query/filter/id-texts.js';
 import { batchOfBytes } from '../services/query/records/batches.js';
 import { batchOf, contentOf, field, randomHex, storedOf, type Line } from '../services/query/segment/support.js';
 import { rounds } from '../support/rounds.js';
-import { anyLines } from './lines.js';
+import { anyLines, linesWithLikeAttributes } from './lines.js';
 import { attributesAtThresholds, linesAtLimits, textsAtThresholds, valuesAtThresholds } from './thresholds.js';
 
 const parsers = { json: jsonParser({ text: '' }), logfmt: logfmtPairsParser(false) };
@@ -273,6 +273,28 @@ function expectValueKeys(built: Built): void {
 }
 
 it('has the keys of all values', () => forAnyLines(expectValueKeys));
+
+it('has the columns and keys of attributes whose names repeat with new values', () => {
+  const random = new SeededRandom(testSeed());
+  for (let round = 0; round < rounds(40, 400); round += 1) {
+    const built = build(linesWithLikeAttributes(random, 40));
+    expectColumns(built);
+    expectGrams(built);
+    expectValueKeys(built);
+  }
+});
+
+it('names the same attributes anew for each source', () => {
+  const lines = [{ a: 'web' }, { b: 'web' }].map((labels) => ({ value: 'up', labels, attributes: { a: '1' } }));
+  expectColumns(build(lines));
+});
+
+it('finds the levels of more different numbers than it remembers', () => {
+  const levelAt = (row: number): string => String((5 * row) % 30_000);
+  expectColumns(
+    build(Array.from({ length: 7000 }, (_, row) => ({ value: 'up', attributes: { level: levelAt(row) } }))),
+  );
+});
 
 it('marks the name of the field that became the line', () =>
   expectValueKeys(build([{ value: 'up', attributes: { _message_field: '5.tëxt' } }])));

@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: 3fd9f82199c195c732ac4afca0b725e2
+// `npm run generate` compiles this from kernels/. Digest of the sources: 09a4f55165b4fb43169caad3baa70439
 
 export interface KernelFunctions {
   readonly firstFreeAddress: () => number;
