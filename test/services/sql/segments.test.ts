@@ -237,7 +237,8 @@ function goesOnInAnotherTask(segment: SearchSegment): void {
     rows.push(...output.rows);
     ({ left } = output);
   }
-  expect(readSegmentRows({ ...input, budgetMs: Infinity })).toEqual({ type: 'read', rows, left: [], followed: 0 });
+  const whole = { type: 'read', rows, left: [], followed: 0, blocksRead: rows.length };
+  expect(readSegmentRows({ ...input, budgetMs: Infinity })).toEqual(whole);
 }
 
 test('a segment without text gives its columns, and retention leaves one gap', async () => {

@@ -16,6 +16,7 @@ import { selectRows } from './inputs/flat-fields.js';
 import { idAt, type InputReader, type RunIds } from './inputs/input-reader.js';
 import { readerOf } from './inputs/readers.js';
 import { RowGroups } from './inputs/row-groups.js';
+import { SummaryCounter } from './merged-summaries.js';
 import { rowAttributesOf } from './row-attributes.js';
 import { setMicros, type Lines, type Reduction, type RowColumns, type WantedColumns } from './row-columns.js';
 import { scanFailureOf, SegmentBlocks, type ScanFailure } from './segment-blocks.js';
@@ -51,12 +52,16 @@ interface RowsRead extends BlocksRead {
   readonly rows: readonly RowColumns[];
   /** The number of following segments that were begun. The blocks that are left belong to the last one. */
   readonly followed: number;
+  /** The number of blocks that had rows to look at. */
+  readonly blocksRead: number;
 }
 
 export type RowsOutput = RowsRead | ScanFailure;
 
 /** From this share of a block's text on, it is cheaper to pass all of it on compressed than to pass on the lines alone. */
 const wholeTextShare = 1 / 4;
+
+const wholeRead: BlocksRead = { type: 'read', left: [], missing: undefined };
 
 const chosenBuffer = new Uint16Array(groupRowsMax);
 
@@ -82,8 +87,7 @@ export function visitBlocks(
     const isWhole = input.blocks === undefined && blocks.wanted.hasAll(file.directory);
     if (isWhole && groups?.mayUseSummaries === true && pipeline.requirements.literals.length === 0) {
       const summary = summaryOf(file, blocks.topic);
-      if (summary && groups.addSummary(summary, pipeline, period))
-        return { type: 'read', left: [], missing: undefined };
+      if (summary && groups.addSummary(summary, pipeline, period)) return wholeRead;
     }
     const numbers = input.blocks ?? blocks.select(pipeline, period);
     fetched?.leaveIndex();
@@ -112,16 +116,24 @@ export function readSegmentRows(input: RowsInput): RowsOutput {
   const groups = reduction?.grouping && new RowGroups(reduction.inputs, reduction.grouping, time);
   const untilMs = performance.now() + input.budgetMs;
   const rows: RowColumns[] = [];
+  const { following = [] } = input;
+  const counter = groups && following.length > 0 ? new SummaryCounter(input, reduction, groups) : undefined;
+  let blocksRead = 0;
   for (let followed = 0, current = input; ; followed += 1) {
     let reader: RowsReader | undefined;
-    const visit = (block: BlockRows, filterLines: () => void, file: SegmentFile): void =>
-      void rows.push(...(reader ??= new RowsReader(file, current, groups)).read(block, filterLines));
-    const output = visitBlocks(current, untilMs - performance.now(), visit, groups);
+    const visit = (block: BlockRows, filterLines: () => void, file: SegmentFile): void => {
+      blocksRead += 1;
+      rows.push(...(reader ??= new RowsReader(file, current, groups)).read(block, filterLines));
+    };
+    const counted =
+      (current.blocks === undefined && counter?.count([current, ...following.slice(followed)], untilMs)) || 0;
+    const output = counted > 0 ? wholeRead : visitBlocks(current, untilMs - performance.now(), visit, groups);
     if (output.type !== 'read') return output;
-    const next = input.following?.[followed];
+    followed += Math.max(0, counted - 1);
+    const next = following[followed];
     if (next === undefined || output.left.length > 0 || performance.now() >= untilMs) {
       const grouped = groups?.finish();
-      return { ...output, followed, rows: grouped?.weights?.length ? [...rows, grouped] : rows };
+      return { ...output, followed, blocksRead, rows: grouped?.weights?.length ? [...rows, grouped] : rows };
     }
     current = { ...input, ...next, blocks: undefined };
   }

@@ -18,6 +18,7 @@ import { summaryOf } from '../segment/summary.js';
 import { addHits, narrowToPage } from './block-hits.js';
 import { compileSearch, type ScanCollector, type CompiledSearch, type SearchTaskInput } from './compiled-search.js';
 import type { SourceCollector } from './source-counts.js';
+import { SourceFilter } from './source-verdicts.js';
 import { countSources } from './whole-counts.js';
 import { firstKey, TopHits, isBehind, keyOrder } from './top-hits.js';
 import { pageBoundOf } from './page-bound.js';
@@ -106,6 +107,7 @@ class SegmentSearch {
   readonly #compiled: CompiledSearch;
   readonly #columns: ColumnPipeline;
   readonly #period: SegmentPeriod;
+  readonly #sourceFilter: SourceFilter;
   readonly #hits: { readonly search: HitsSearch; readonly page: TopHits } | undefined;
   readonly #work: Record<keyof SearchStats, number> = { ...noSearchStats };
   readonly #untilMs: number;
@@ -128,6 +130,7 @@ class SegmentSearch {
     this.#compiled = compileSearch(input);
     this.#columns = this.#compiled.columns();
     this.#period = new SegmentPeriod(this.#compiled.time);
+    this.#sourceFilter = new SourceFilter(this.#compiled.pipeline);
     this.#hits = search.type === 'hits' ? { search, page: new TopHits(search, input.bound, this.#joint) } : undefined;
     this.#untilMs = performance.now() + input.budgetMs;
   }
@@ -147,8 +150,12 @@ class SegmentSearch {
       this.#work.blocksSkipped += segment.blockCount;
       return [];
     }
-    const search = (file: SegmentFile): LeftBlocks[] =>
-      this.#searchFile(file, new SegmentBlocks(file, topic, wanted, this.#hits === undefined), given);
+    const search = (file: SegmentFile): LeftBlocks[] => {
+      if (given !== undefined || !this.#sourceFilter.rulesOut(file, topic))
+        return this.#searchFile(file, new SegmentBlocks(file, topic, wanted, this.#hits === undefined), given);
+      this.#work.blocksSkipped += segment.blockCount;
+      return [];
+    };
     return withSegmentFile(segment, search, this.#fetched);
   }
 

@@ -2,7 +2,7 @@
  * Caches small parts of local files that a worker has decoded, such as summaries, lists of fields and stripes of filters.
  *
  * The key is the `Part` object itself, which belongs to the cached directory of its file. When an erasure replaces the file, its
- * checksum changes and the directory is read again, with new `Part` objects. So a search never finds a part of the old file.
+ * checksum or its name changes and the directory is read again, with new `Part` objects. So a search never finds a part of the old file.
  */
 import { getHeapStatistics } from 'node:v8';
 import type { Part } from './part.js';

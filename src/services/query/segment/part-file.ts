@@ -25,8 +25,14 @@ export class PartFile {
   readonly directoryPart: Part;
   readonly #bytes: FileBytes;
 
-  constructor(bytes: FileBytes) {
+  /** @param directoryPart saves reading the trailer, if an earlier reader of the same file has done so */
+  constructor(bytes: FileBytes, directoryPart?: Part) {
     this.#bytes = bytes;
+    this.directoryPart = directoryPart ?? this.#readTrailer();
+  }
+
+  #readTrailer(): Part {
+    const bytes = this.#bytes;
     if (bytes.size < trailerBytes) throw unreadable('it is cut short');
     const trailer = this.#read(bytes.size - trailerBytes, trailerBytes, storedBuffer);
     const word = (index: number): number => trailer.readUInt32BE(4 * index);
@@ -35,7 +41,7 @@ export class PartFile {
       throw unreadable('it is no segment of this version');
     const length = word(0);
     const crc = word(1);
-    this.directoryPart = { offset: bytes.size - trailerBytes - length, length, size: length, crc };
+    return { offset: bytes.size - trailerBytes - length, length, size: length, crc };
   }
 
   get size(): number {

@@ -14,19 +14,21 @@ import { unreadable, type Part, type PartReader } from './part.js';
 import { ScanCache } from './scan-cache.js';
 
 /**
- * The file is open while `use` runs.
+ * The file is opened when it is first needed, and stays open while `use` runs.
  *
+ * @param size that of the file, if it is known
  * @throws SegmentUnreadable; LogboomError SEGMENT_UNAVAILABLE when the system refuses for a reason that is no damage
  */
-export function withFileBytes<Result>(path: string, use: (bytes: FileBytes) => Result): Result {
-  const descriptor = fromDisk(path, () => openSync(path, 'r'));
+export function withFileBytes<Result>(path: string, use: (bytes: FileBytes) => Result, size?: number): Result {
+  let descriptor: number | undefined;
+  const open = (): number => (descriptor ??= openSync(path, 'r'));
   try {
     return use({
-      size: fromDisk(path, () => fstatSync(descriptor).size),
-      read: (target, offset) => fromDisk(path, () => readSync(descriptor, target, 0, target.length, offset)),
+      size: size ?? fromDisk(path, () => fstatSync(open()).size),
+      read: (target, offset) => fromDisk(path, () => readSync(open(), target, 0, target.length, offset)),
     });
   } finally {
-    closeSync(descriptor);
+    if (descriptor !== undefined) closeSync(descriptor);
   }
 }
 
@@ -42,7 +44,15 @@ export function withSegmentFile<Result>(
   fetched?: FetchedBytes,
 ): Result {
   try {
-    if (fetched === undefined) return withFileBytes(segment.path, (bytes) => use(new SegmentFile(bytes, segment)));
+    if (fetched === undefined) {
+      // The name of a sealed file has the hash of its bytes, so what the caches have of it needs no check on the disk.
+      const known = segment.isSealed === true ? cachedDirectories.get(segment.path) : undefined;
+      return withFileBytes(
+        segment.path,
+        (bytes) => use(new SegmentFile(bytes, segment, known?.part)),
+        known?.fileBytes,
+      );
+    }
     fetched.require([endOf(fetched.size, segment)]);
     return use(new SegmentFile(fetched, segment));
   } catch (error) {
@@ -66,14 +76,13 @@ export class SegmentFile extends PartFile {
   readonly #decoded = new Map<Part, unknown>();
 
   /** @throws SegmentUnreadable */
-  constructor(bytes: FileBytes, segment: SearchSegment) {
-    super(bytes);
+  constructor(bytes: FileBytes, segment: SearchSegment, directoryPart?: Part) {
+    super(bytes, directoryPart);
     this.#path = segment.path;
     if (segment.shared !== undefined) noteDerived(segment.path);
     this.#fetched = bytes instanceof FetchedBytes ? bytes : undefined;
     this.isLocal = this.#fetched === undefined;
-    const { directoryPart: part } = this;
-    this.directory = cachedDirectory(segment.path, part.crc, () => readDirectory(this.read(part)));
+    this.directory = cachedDirectory(segment.path, this);
     requireName(this.directory, segment.path);
     const { fromSeq, toSeq, hasText } = this.directory;
     const { shared } = segment;
@@ -162,16 +171,23 @@ function fromDisk<Result>(path: string, call: () => Result): Result {
 /** The approximate memory of a directory: a fixed part, and a part for each block. */
 const directoryBytes = { fixed: 19_000, block: 390 };
 
-/** Caches the directories that a worker has read. Decoding them again would take half the time of a search for an id. */
-const cachedDirectories = new ScanCache<string, { readonly crc: number; readonly directory: Directory }>(cacheBytesMax);
+interface CachedDirectory {
+  readonly directory: Directory;
+  /** This comes from the file's trailer, and has the directory's checksum. */
+  readonly part: Part;
+  readonly fileBytes: number;
+}
 
-/** @param crc the directory's checksum from the file's trailer */
-function cachedDirectory(path: string, crc: number, read: () => Directory): Directory {
+/** Caches the directories that a worker has read. Decoding them again would take half the time of a search for an id. */
+const cachedDirectories = new ScanCache<string, CachedDirectory>(cacheBytesMax);
+
+function cachedDirectory(path: string, file: PartFile): Directory {
+  const { directoryPart: part, size: fileBytes } = file;
   const entry = cachedDirectories.get(path);
-  if (entry?.crc === crc) return entry.directory;
+  if (entry?.part.crc === part.crc) return entry.directory;
   cachedDirectories.delete(path);
-  const directory = read();
+  const directory = readDirectory(file.read(part));
   const blocks = directory.groups.reduce((sum, group) => sum + group.blocks.length, 0);
-  cachedDirectories.offer(path, { crc, directory }, directoryBytes.fixed + directoryBytes.block * blocks);
+  cachedDirectories.offer(path, { directory, part, fileBytes }, directoryBytes.fixed + directoryBytes.block * blocks);
   return directory;
 }

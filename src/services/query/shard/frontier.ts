@@ -29,6 +29,10 @@ export class Frontier {
     return this.#parts.at(-1);
   }
 
+  get hasBundle(): boolean {
+    return this.#parts.some(({ type }) => type === 'bundle');
+  }
+
   get size(): number {
     return this.#parts.length;
   }

@@ -33,6 +33,8 @@ export class SegmentJobs {
   readonly #pending: PendingParts;
   readonly #searchNumber = ++searchCount;
   #running = 0;
+  /** Whether the last task has begun all its segments, and read the text of fewer blocks than that. */
+  #isSparse = false;
   /** With a time budget, a task gets about as many segments as it can begin, or the next task would skip far ahead of it. */
   #reach: number;
 
@@ -49,7 +51,9 @@ export class SegmentJobs {
   async searchLocal(effort: number): Promise<void> {
     // One task usually lists all sources, and a second would cost more to merge than it saves.
     const isList = this.#context.taskInput.search.type === 'sources';
-    const tasks = isList || this.#isSmall ? 1 : Math.max(1, this.#context.threads - this.#running);
+    // The other threads can take the next bundles, so segments that mostly cost less than a task are not split among them.
+    const staysWhole = isList || this.#isSmall || (this.#isSparse && this.#pending.frontier.hasBundle);
+    const tasks = staysWhole ? 1 : Math.max(1, this.#context.threads - this.#running);
     const share = Math.ceil(this.#pending.frontier.size / tasks);
     const parts = this.#pending.frontier.takeSegments(
       Math.min(this.#reach, effort < 2 ? segmentsMax.first : Math.min(segmentsMax.later, share)),
@@ -63,6 +67,7 @@ export class SegmentJobs {
     if (output.type !== 'searched') return this.#replace(parts, output.at, output.type);
 
     const begun = parts.slice(0, output.begun);
+    this.#isSparse = begun.length === parts.length && output.work.blocksScanned < begun.length;
     const left = leftParts(begun.at(-1) as SegmentPart, output.left);
     if (this.#context.caller.budget !== undefined)
       this.#reach =

@@ -39,6 +39,11 @@ interface PartsRead {
   readonly isOfSegments: boolean;
 }
 
+/** The number of segments that the next chunk of groups may span. */
+interface Stride {
+  segments: number;
+}
+
 /** Tasks are short, because other queries wait behind them. */
 const taskMs = 30;
 /** Each task finds and sends its groups anew, so such tasks are longer. */
@@ -57,8 +62,11 @@ const scansMax = 4;
  * thread.
  */
 const aheadMax = 8;
-/** A chunk of groups spans up to this many local segments, because a task costs more than counting one by its summary. */
-const joinedSegmentsMax = 16;
+/**
+ * A chunk of groups spans many local segments, because a task costs more than counting one by its summary. It is long
+ * while segments need hardly any of their blocks, and is otherwise short, so that the threads share the work.
+ */
+const joinedSegments = { short: 16, long: 256 };
 /** Such a chunk begins no further segment once it has this size. */
 const joinedBytesMax = 4 * mib;
 
@@ -115,10 +123,13 @@ export class SegmentFeed {
     const { threads } = this.#parts.configuration.query;
     const isGrouped = request.wanted.reduction?.grouping !== undefined;
     const parts = await partsInOrder(walk, range, { time: request.filter.time, needsText: request.wanted.line });
-    const plan = isGrouped ? joinedPartsOf([...parts], walk.shard, threads, shared) : chunkPartsOf(parts, request);
+    const stride = { segments: joinedSegments.short };
+    const plan = isGrouped
+      ? joinedPartsOf([...parts], walk.shard, threads, stride, shared)
+      : chunkPartsOf(parts, request);
     const ahead: (Promise<PartsRead> | ChunkShare)[] = [];
     const begin = (some: readonly PlannedPart[]): Promise<PartsRead> => {
-      const early = this.#read(some, walk, request);
+      const early = this.#read(some, walk, request, stride);
       // A failed prefetch matters only if its chunk is requested.
       early.catch(() => {});
       this.#ahead += 1;
@@ -158,12 +169,17 @@ export class SegmentFeed {
     return isRemoteAt(local, fromSeq) ? aheadMax : Math.min(aheadMax, this.#parts.configuration.query.threads);
   }
 
-  async #read(parts: readonly PlannedPart[], walk: ShardWalk, request: FeedRequest): Promise<PartsRead> {
+  async #read(
+    parts: readonly PlannedPart[],
+    walk: ShardWalk,
+    request: FeedRequest,
+    stride: Stride,
+  ): Promise<PartsRead> {
     const first = parts[0] as PlannedPart;
     const isOfSegments = first.type === 'segment';
     if (parts.length === 1) return { chunk: await this.#readPart(first, walk, request), rest: [], isOfSegments };
     // After a failure the list is halved, until the segment at fault is read alone and has its failure handled.
-    const chunk = await this.#readJoined(parts as readonly SegmentPart[], request).catch(() => undefined);
+    const chunk = await this.#readJoined(parts as readonly SegmentPart[], request, stride).catch(() => undefined);
     const left = parts.filter(({ fromSeq }) => fromSeq >= (chunk?.toSeq ?? 0));
     const middle = Math.ceil(left.length / 2);
     const rest = [left.slice(0, middle), left.slice(middle)].filter((half) => half.length > 0);
@@ -171,7 +187,11 @@ export class SegmentFeed {
   }
 
   /** Returns the groups of the first few of the segments, or undefined if one of them cannot be read. */
-  async #readJoined(parts: readonly SegmentPart[], request: FeedRequest): Promise<FeedChunk | undefined> {
+  async #readJoined(
+    parts: readonly SegmentPart[],
+    request: FeedRequest,
+    stride: Stride,
+  ): Promise<FeedChunk | undefined> {
     const first = parts[0] as SegmentPart;
     if (!(await this.#isRetained(request.shard, first))) return undefined;
     const works = parts.map(({ segment, fromSeq, toSeq }) => ({ segment, range: { fromSeq, toSeq } }));
@@ -185,7 +205,10 @@ export class SegmentFeed {
       if (isTooLarge(rows)) return undefined;
       blocks = output.left.length === 0 ? undefined : output.left;
       done += output.followed + Number(blocks === undefined);
-      if (rowBytesOf(rows).sent > joinedBytesMax) works.length = done + Number(blocks !== undefined);
+      const isLight = output.blocksRead <= output.followed;
+      stride.segments = isLight ? joinedSegments.long : joinedSegments.short;
+      if (rowBytesOf(rows).sent > joinedBytesMax || (!isLight && done >= joinedSegments.short))
+        works.length = done + Number(blocks !== undefined);
     }
     return { fromSeq: first.fromSeq, toSeq: (parts[done - 1] as SegmentPart).toSeq, rows };
   }
@@ -255,15 +278,16 @@ function* joinedPartsOf(
   parts: readonly PlannedPart[],
   local: LocalShard,
   threads: number,
+  stride: Readonly<Stride>,
   shared: SharedScan | undefined,
 ): Generator<PlannedPart[], void, void> {
-  const lengthMax = Math.min(joinedSegmentsMax, parts.filter(({ type }) => type === 'segment').length / threads);
+  const lengthMax = parts.filter(({ type }) => type === 'segment').length / threads;
   const isLocal = (part: PlannedPart | undefined): boolean =>
     part?.type === 'segment' && remoteFileOf(local, part.segment, false) === undefined;
   for (let start = 0, end = 1; start < parts.length; start = end++) {
     const seqMax = (parts[start] as PlannedPart).fromSeq + (shared?.chunkRecordsMax ?? Infinity);
     const fits = (part: PlannedPart | undefined): boolean => isLocal(part) && (part as PlannedPart).toSeq <= seqMax;
-    if (isLocal(parts[start])) while (end - start < lengthMax && fits(parts[end])) end += 1;
+    if (isLocal(parts[start])) while (end - start < Math.min(lengthMax, stride.segments) && fits(parts[end])) end += 1;
     yield parts.slice(start, end);
   }
 }

@@ -1,0 +1,102 @@
+/**
+ * Remembers what a query makes of each source by its labels, because most sources are in many segments. A segment whose
+ * sources all fail is then passed over without a look at its blocks.
+ */
+import type { QueryPipeline } from '../common/records.js';
+import type { LabelSets } from '../segment/label-sets.js';
+import type { SegmentFile } from '../segment/segment-file.js';
+import { summaryOf, type Summary } from '../segment/summary.js';
+
+export const verdictCodes = { unjudged: 0, none: 1, some: 2, all: 3 } as const;
+
+interface Judged {
+  /** The verdicts by the numbers of the sources. */
+  codes: Uint8Array;
+  /** The verdicts hold in every segment whose summary gives the same answers for these names. */
+  readonly inAttributes: Map<string, boolean>;
+  readonly inLines: Map<string, boolean>;
+}
+
+export class SourceVerdicts {
+  readonly #judge: QueryPipeline['judge'];
+  readonly #judged = new WeakMap<LabelSets, Judged>();
+
+  constructor(judge: QueryPipeline['judge']) {
+    this.#judge = judge;
+  }
+
+  /** Returns the codes by the numbers of the sources. They hold for the summary's sources, until the next call. */
+  of(summary: Summary): Uint8Array {
+    const { labelSets, sources } = summary.totals;
+    const judged = this.#judgedFor(summary);
+    const { codes } = judged;
+    for (let at = 0; at < sources.length; at += 1) {
+      const source = sources[at] as number;
+      if (codes[source] !== verdictCodes.unjudged) continue;
+      const verdict = this.#judge(
+        labelSets.at(source),
+        (name) => noted(judged.inAttributes, name, summary.mayHaveAttribute),
+        (name) => noted(judged.inLines, name, summary.mayHaveInLine),
+      );
+      codes[source] = verdictCodes[verdict];
+    }
+    return codes;
+  }
+
+  #judgedFor({ totals: { labelSets }, mayHaveAttribute, mayHaveInLine }: Summary): Judged {
+    let judged = this.#judged.get(labelSets);
+    if (
+      judged === undefined ||
+      !agrees(judged.inAttributes, mayHaveAttribute) ||
+      !agrees(judged.inLines, mayHaveInLine)
+    ) {
+      judged = { codes: new Uint8Array(labelSets.size), inAttributes: new Map(), inLines: new Map() };
+      this.#judged.set(labelSets, judged);
+    }
+    if (judged.codes.length < labelSets.size) {
+      const codes = new Uint8Array(2 * labelSets.size);
+      codes.set(judged.codes);
+      judged.codes = codes;
+    }
+    return judged;
+  }
+}
+
+/** The verdicts last as long as the compiled query does, so that each task need not find them anew. */
+const verdictsByPipeline = new WeakMap<QueryPipeline, SourceVerdicts>();
+/** A task reads no further summary when this many in a row have not ruled out their segments. */
+const missesMax = 4;
+
+/** Rules out the segments of one task by their summaries. */
+export class SourceFilter {
+  readonly #verdicts: SourceVerdicts;
+  #misses = 0;
+
+  constructor(pipeline: QueryPipeline) {
+    this.#verdicts = verdictsByPipeline.get(pipeline) ?? new SourceVerdicts(pipeline.judge.bind(pipeline));
+    verdictsByPipeline.set(pipeline, this.#verdicts);
+  }
+
+  /** A summary in the repository would cost a request, and that of a shared file has the sources of other topics. */
+  rulesOut(file: SegmentFile, topic: string): boolean {
+    const summary = this.#misses < missesMax && file.isLocal && !file.hasManyTopics && summaryOf(file, topic);
+    if (!summary) return false;
+    const codes = this.#verdicts.of(summary);
+    const fails = (source: number): boolean => codes[source] === verdictCodes.none;
+    const { sources } = summary.totals;
+    // A query that fails no source most likely does not ask for labels.
+    this.#misses = sources.every(fails) ? 0 : sources.some(fails) ? this.#misses + 1 : missesMax;
+    return this.#misses === 0;
+  }
+}
+
+function noted(answers: Map<string, boolean>, name: string, ask: (name: string) => boolean): boolean {
+  const answer = ask(name);
+  answers.set(name, answer);
+  return answer;
+}
+
+function agrees(answers: ReadonlyMap<string, boolean>, ask: (name: string) => boolean): boolean {
+  for (const [name, answer] of answers) if (ask(name) !== answer) return false;
+  return true;
+}
