@@ -339,7 +339,7 @@ const entries = {
     'diagnosis/quorum-findings.ts',
     'diagnosis/reports.ts',
     'diagnosis/trim-explanation.ts',
-    'wire/cold-responses.ts',
+    'wire/cold-messages.ts',
   ],
   query: [
     'for-any-thread.ts',

@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import { asLsn, asPartitionId } from '../../src/lib/base/ids.js';
 import { nextIdentity } from '../../src/lib/base/ports/random.js';
 import { supportedFeatureLevel } from '../../src/core/metadata/index.js';
-import { fromNewestState } from '../../src/server/api/streams/newest-state.js';
+import { fromNewestState } from '../../src/server/api/streams/read-bounds.js';
 import {
   appendCommand,
   createStreamCommand,

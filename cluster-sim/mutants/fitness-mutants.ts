@@ -6,7 +6,7 @@ export const fitnessMutants = {
   'unfit-node-keeps-leading': {
     description: 'a node that knows that it is unfit keeps the leaderships that it has',
     provenBy: 'unfit-nodes-hand-over',
-    patches: [replace('src/server/cluster/leadership/unfit-handover.ts', 'handicap === 0', 'handicap >= 0')],
+    patches: [replace('src/server/cluster/leadership/transfers.ts', 'handicap === 0', 'handicap >= 0')],
   },
   'one-peer-condemns-a-node': {
     description: 'a node counts as unreachable as soon as one peer cannot call it',

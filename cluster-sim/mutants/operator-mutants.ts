@@ -130,7 +130,7 @@ export const operatorMutants = {
     provenBy: 'losses-are-named',
     patches: [
       remove(
-        'src/server/api/diagnosis/tiering-findings.ts',
+        'src/server/api/diagnosis/sealing-findings.ts',
         '...partitions.flatMap((partition) => lostFindings(nodes, partition)),',
       ),
     ],

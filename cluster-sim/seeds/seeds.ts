@@ -95,7 +95,7 @@ export const storedSeeds: readonly StoredSeed[] = [
     profile: 'bootstrap',
     durationMs: 60_000,
     found:
-      'the leader of a group that could commit nothing waited for a checkpoint, and the replica that it lacked for its state (offered-state.ts)',
+      'the leader of a group that could commit nothing waited for a checkpoint, and the replica that it lacked for its state (snapshot-sender.ts)',
   },
   {
     seed: 9,

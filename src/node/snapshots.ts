@@ -5,8 +5,10 @@ import {
   parseObjectStoreLocation,
   type GuardedObjectStore,
 } from '../core/object-store/index.js';
-import { RepositoryConnection, type RepositoryAccess } from '../core/partition/index.js';
+import { RepositoryConnection, repositoryProblemOf, type RepositoryAccess } from '../core/partition/index.js';
 import { folderLevels, onObjectStore, SnapshotRepository } from '../core/snapshot/index.js';
+import { BackgroundJobs, SingleFlight } from '../lib/async/background-jobs.js';
+import { PeriodicTask } from '../lib/async/periodic-task.js';
 import type { Environment } from '../lib/base/ports/environment.js';
 import { secondMs } from '../lib/base/units.js';
 import type { Configuration } from '../server/config/index.js';
@@ -14,7 +16,6 @@ import type { NodeFacts } from '../server/api/for-node.js';
 import type { ClusterRepository } from '../server/cluster/index.js';
 import type { Clock } from '../lib/base/ports/clock.js';
 import type { RepositoryProbe } from '../server/cluster/for-node.js';
-import { WriteCheck } from './repository-write-check.js';
 
 const checkEveryMs = 60 * secondMs;
 const retryMs = { min: secondMs, max: 60 * secondMs };
@@ -182,4 +183,65 @@ async function otherClusters(
 function causeOf(code: string, message: string, others: OtherClusters | undefined): NodeFacts['repositoryProblem'] {
   if (others === undefined || others.ids.length === 0) return undefined;
   return { code, message, details: { clusters: others.ids.join(',') } };
+}
+
+/** Writes cost more than reads, and leave versions behind in some buckets, so they are rare while they succeed. */
+const pauseMs = { well: 300_000, failing: 20_000 };
+
+type CheckEnvironment = Pick<Environment, 'clock' | 'logger'>;
+type CheckedStore = Pick<GuardedObjectStore, 'probe'>;
+
+/**
+ * Tests that the snapshot repository still takes writes and honours put-if-absent, so that a fault shows before a snapshot
+ * needs it. Such a repository stays in use: it still serves reads and installations.
+ */
+export class WriteCheck {
+  readonly #environment: CheckEnvironment;
+  #rounds: PeriodicTask | undefined;
+  readonly #jobs = new BackgroundJobs();
+  readonly #checking = new SingleFlight(this.#jobs);
+  #store: CheckedStore | undefined;
+  #problem = '';
+
+  constructor(environment: CheckEnvironment) {
+    this.#environment = environment;
+  }
+
+  /** The error of the last write, or an empty string after a success. */
+  get problem(): string {
+    return this.#problem;
+  }
+
+  /** Checks now and then periodically. Later calls do nothing. */
+  watch(store: CheckedStore): void {
+    if (this.#rounds !== undefined) return;
+    this.#store = store;
+    const pause = (): number => (this.#problem === '' ? pauseMs.well : pauseMs.failing);
+    this.#rounds = new PeriodicTask(this.#environment.clock, pause, () => this.check());
+    this.#rounds.run();
+  }
+
+  /** Writes now, or joins the check in progress. */
+  async check(): Promise<void> {
+    const store = this.#store;
+    if (store !== undefined) await this.#checking.run(() => this.#check(store, this.#jobs.signal));
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#jobs.stop(), this.#rounds?.stop()]);
+  }
+
+  async #check(store: CheckedStore, signal: AbortSignal): Promise<void> {
+    const { logger } = this.#environment;
+    try {
+      await store.probe({ signal });
+      if (this.#problem !== '') logger.info('the snapshot repository takes writes again');
+      this.#problem = '';
+    } catch (error) {
+      if (signal.aborted) return;
+      const problem = `a test write failed: ${repositoryProblemOf(error)}`;
+      if (this.#problem === '') logger.warn('the snapshot repository cannot be written', { problem });
+      this.#problem = problem;
+    }
+  }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { DiskTrend } from '../../src/node/disk-trend.js';
+import { DiskTrend } from '../../src/node/free-space-monitor.js';
 import { Node } from '../../src/lib/proto/generated/logboom/v1/cluster.js';
 import { diskFindings } from '../../src/server/api/diagnosis/disk-findings.js';
 

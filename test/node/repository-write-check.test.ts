@@ -8,7 +8,7 @@ import { GuardedObjectStore } from '../../src/core/object-store/guarded.js';
 import { ObjectStoreError, probePutIfAbsent } from '../../src/core/object-store/index.js';
 import { probeBriefly } from '../../src/core/object-store/probe.js';
 import { noLogger } from '../../src/lib/base/ports/logger.js';
-import { WriteCheck } from '../../src/node/repository-write-check.js';
+import { WriteCheck } from '../../src/node/snapshots.js';
 
 function guarded(store: MemoryObjectStore): GuardedObjectStore {
   const random = new RandomStream(1, 'names');

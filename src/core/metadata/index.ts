@@ -52,4 +52,4 @@ export type { Move } from './placement/move.js';
 export { nextReconcileStep, placementReports } from './reconcile.js';
 export type { ActualConfiguration, GroupStatus, ReconcileStep } from './reconcile.js';
 
-export { decodePartitionTable, encodePartitionTable, routeOf } from './routing.js';
+export { decodePartitionTable, encodePartitionTable } from './routing.js';

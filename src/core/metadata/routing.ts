@@ -1,9 +1,9 @@
-/** Routes a stream name to its replicas, and encodes the table with which nodes and clients do the same. */
+/**
+ * Encodes the partition table: every node's copy of the cluster state, whether or not it has a replica of partition 0.
+ * A copy is only ever replaced by one with a higher `tableVersion`.
+ */
 import { LayoutReader, LayoutWriter } from '../../lib/base/fixed-layout.js';
-import { slotOf } from '../../lib/base/hash-slot.js';
-import type { PartitionId } from '../../lib/base/ids.js';
-import type { Crc32 } from '../../lib/base/ports/environment.js';
-import type { ClusterState, PartitionView, ReplicaView } from './common/types.js';
+import type { ClusterState } from './common/types.js';
 import {
   decodeClusterRecord,
   decodeNode,
@@ -16,32 +16,6 @@ import {
   encodeSetting,
   encodeSlots,
 } from './common/values.js';
-
-/**
- * Every node's copy of the cluster state, whether or not it has a replica of partition 0. A copy is only ever replaced
- * by one with a higher `tableVersion`.
- */
-export type PartitionTable = ClusterState;
-
-export interface StreamRoute {
-  readonly slot: number;
-  readonly partitionId: PartitionId;
-  /** The voters that may lead: settled ones in order of preference, then leaving and joining ones. */
-  readonly replicas: readonly ReplicaView[];
-}
-
-export function routeOf(table: PartitionTable, streamName: string, crc32: Crc32): StreamRoute {
-  const slot = slotOf(streamName, table.slots.length, crc32);
-  const partitionId = table.slots[slot] as PartitionId;
-  return { slot, partitionId, replicas: servingReplicas(table.partitions.get(partitionId)) };
-}
-
-function servingReplicas(partition: PartitionView | undefined): readonly ReplicaView[] {
-  const replicas = partition?.replicas ?? [];
-  return (['settled', 'leaving', 'joining'] as const).flatMap((state) =>
-    replicas.filter((replica) => replica.role === 'voter' && replica.state === state),
-  );
-}
 
 const tableVersion = 1;
 
@@ -56,7 +30,7 @@ const tableVersion = 1;
  *
  * Each part is encoded as in the store. Lists are in ascending order, so that equal tables have equal bytes.
  */
-export function encodePartitionTable(table: PartitionTable): Uint8Array {
+export function encodePartitionTable(table: ClusterState): Uint8Array {
   const lists = [
     Array.from(table.nodes.values(), encodeNode),
     Array.from(table.partitions.values(), encodePartition),
@@ -76,7 +50,7 @@ export function encodePartitionTable(table: PartitionTable): Uint8Array {
 }
 
 /** @throws LogboomError DATA_CORRUPT */
-export function decodePartitionTable(bytes: Uint8Array): PartitionTable {
+export function decodePartitionTable(bytes: Uint8Array): ClusterState {
   const reader = new LayoutReader('partition table', bytes, tableVersion);
   const part = (): Uint8Array => reader.raw(reader.uint32());
   const cluster = decodeClusterRecord(part());

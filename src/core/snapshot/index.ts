@@ -3,9 +3,8 @@ export { PartitionArchive } from './archive.js';
 export { isUnusable, lostManifests, unlessUnusable, withSecondRead } from './read/archived-objects.js';
 export type { ChunkSource } from './read/chunk-source.js';
 export { CollectionMemory, type UnusedAges } from './gc/collector.js';
-export { removeOldVersions } from './gc/old-versions.js';
-export { needsSweep, sweep, takeInventory } from './gc/sweep.js';
-export { defaultSnapshotSizes, type SnapshotOptions } from './common/options.js';
+export { needsSweep, removeOldVersions, sweep, takeInventory } from './gc/sweep.js';
+export { defaultSnapshotSizes, type SnapshotOptions } from './common/types.js';
 export {
   hasRemoteSegments,
   isLocal,
@@ -24,10 +23,9 @@ export { restoreSnapshot, type RestoreSnapshotParts, type SegmentTarget } from '
 export type * from './common/types.js';
 export { removeDamaged, verifyArchive, type ArchiveVerification } from './read/verification.js';
 export type { WriteSnapshotParts } from './write/writer.js';
-export { isLiveEntry } from './common/liveness.js';
+export { indexPages, isLiveEntry } from './common/state-pages.js';
 export type { Claim } from './format/claim.js';
 export type { StoredClaim } from './write/claims.js';
 export { folderLevels, newestLsn, parseSegmentObjectName, restorePlanName } from './format/names.js';
 export { pageIndexOf } from './format/segment-page.js';
 export { salvageSegments } from './restore/salvaged-segments.js';
-export { indexPages } from './common/state-pages.js';

@@ -6,7 +6,7 @@ import { PartitionArchive } from './archive.js';
 import { corrupt, onObject } from './common/failures.js';
 import { jsonChecksum, JsonFieldReader } from './format/fields.js';
 import { isClusterId, randomHex, repositoryName } from './format/names.js';
-import { defaultGraceMs, defaultSnapshotSizes, type SnapshotOptions, type SnapshotTools } from './common/options.js';
+import { defaultGraceMs, defaultSnapshotSizes, type SnapshotOptions, type SnapshotTools } from './common/types.js';
 
 const formatVersion = 1;
 const repositoryBytesMax = 64 * 1024;

@@ -3,7 +3,7 @@ import { asLsn, type Lsn } from '../../lib/base/ids.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
 import type { IndexEntry, StateScan } from '../../lib/base/state-machine.js';
 import { defaultStateStoreSizes, type StateStoreOptions } from './common/options.js';
-import type { OrderedStore, StoreOperation } from './common/ordered-store.js';
+import type { KeyRange, OrderedStore, StoreOperation } from './common/ordered-store.js';
 import { RecordsStore } from './records/records-store.js';
 import {
   corruptValue,
@@ -83,12 +83,7 @@ export class StateImport implements StateScan {
   }
 
   /** Scans the index imported so far. Rejects with LogboomError DATA_CORRUPT at the first corrupt value. */
-  async scanIndex(range: {
-    from: Uint8Array;
-    to: Uint8Array;
-    reverse?: boolean;
-    limit: number;
-  }): Promise<IndexEntry[]> {
+  async scanIndex(range: KeyRange): Promise<IndexEntry[]> {
     const physical = { ...range, from: indexKey(range.from), to: indexKey(range.to) };
     const entries = await this.#index.scan(physical);
     return entries.map(({ key, value }) => ({ key: logicalIndexKey(key), value: this.#open(key, value) }));

@@ -1,6 +1,6 @@
 import { asLsn, type Lsn } from '../../lib/base/ids.js';
 import type { IndexEntry } from '../../lib/base/state-machine.js';
-import type { StoreSnapshot } from './common/ordered-store.js';
+import type { KeyRange, StoreSnapshot } from './common/ordered-store.js';
 import type { RecordsSnapshot } from './records/records-store.js';
 import {
   type AppliedMark,
@@ -54,12 +54,7 @@ export class PairSnapshot implements StateSnapshot {
     return sealed === undefined ? undefined : this.#parts.open('index', physical, sealed);
   }
 
-  async scanIndex(range: {
-    from: Uint8Array;
-    to: Uint8Array;
-    reverse?: boolean;
-    limit: number;
-  }): Promise<IndexEntry[]> {
+  async scanIndex(range: KeyRange): Promise<IndexEntry[]> {
     const physical = { ...range, from: indexKey(range.from), to: indexKey(range.to) };
     const entries = await this.#parts.reading(this.sealedIndex(physical));
     return entries.map(({ key, value }) => ({
@@ -76,12 +71,7 @@ export class PairSnapshot implements StateSnapshot {
   }
 
   /** Returns the keys and values in a range of physical keys as stored, without verifying their checksums. */
-  sealedIndex(range: {
-    from: Uint8Array;
-    to: Uint8Array;
-    reverse?: boolean;
-    limit: number;
-  }): ReturnType<StoreSnapshot['scan']> {
+  sealedIndex(range: KeyRange): ReturnType<StoreSnapshot['scan']> {
     return this.#parts.index.scan(range);
   }
 

@@ -12,7 +12,7 @@ import { type HeldBatch, limitBelow, mergeHeld } from './flush/held-writes.js';
 import { IndexCompactor } from './flush/index-compactor.js';
 import { type StateStoreMetrics, stateStoreMetrics } from './common/metrics.js';
 import type { StateStoreOptions, StateStoreSizes } from './common/options.js';
-import { type OrderedStore, StoreCorruption, StoreFailure } from './common/ordered-store.js';
+import { type KeyRange, type OrderedStore, StoreCorruption, StoreFailure } from './common/ordered-store.js';
 import { joined } from './common/buffers.js';
 import { PhysicalDeletions } from './records/physical-deletions.js';
 import type { RecordsStore } from './records/records-store.js';
@@ -246,12 +246,7 @@ export class PairedStateStore implements StateStore {
     return this.#behind.held.index(key)?.value;
   }
 
-  async scanIndex(range: {
-    from: Uint8Array;
-    to: Uint8Array;
-    reverse?: boolean;
-    limit: number;
-  }): Promise<IndexEntry[]> {
+  async scanIndex(range: KeyRange): Promise<IndexEntry[]> {
     const { limit, reverse = false } = range;
     // The buffer and the database are both captured here, synchronously, so they are consistent.
     const held = this.#behind.held.range(range);

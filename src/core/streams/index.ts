@@ -49,9 +49,10 @@ export {
   resetTimeCommand,
   updateProducerCommand,
   updateStreamCommand,
+  verifyCheckpointChange,
+  type AppendConditions,
+  type CreateStreamRequest,
 } from './admission.js';
-export { verifyCheckpointChange } from './checkpoint-admission.js';
-export type { AppendConditions, CreateStreamRequest } from './admission.js';
 export { hiddenError, isHidden, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
 export { forkSeqOf, restoreSalt, restoreTimeMs } from './common/fork.js';
 export { isCreating, isOfPartialTopic } from './common/creation.js';
@@ -68,11 +69,9 @@ export { validateStreamName, validateTopicName } from '../../lib/base/stream-nam
 
 export { readShortRanges, type ShortRange } from './read/short-ranges.js';
 export { readBatches, readBatchesBackward } from './read/batch-loader.js';
-export { PageReader } from './read/read-page.js';
-export type { PageReaderOptions, ReadPageRequest } from './read/read-page.js';
+export { PageReader, resolveReadStart, type PageReaderOptions, type ReadPageRequest } from './read/read-page.js';
 export { encodePageToken, parsePageToken, requireDirection, requireReadable } from './read/page-token.js';
 export { boundOrStamp, hasLostPrevious, stampAfter, stampAtEnd } from './read/stamp.js';
-export { resolveReadStart } from './read/read-start.js';
 export { sliceBytes, SliceCutter } from './read/slice-cutter.js';
 export type { LoadedBatch } from './read/slice-cutter.js';
 export { pageBytes, pageLimit } from './read/read-options.js';

@@ -12,37 +12,9 @@ import type {
   StateTransaction,
 } from '../../lib/base/state-machine.js';
 import { ClearingWork } from './state/clearing-work.js';
-import { applyAppend } from './commands/append.js';
-import type { ApplyContext } from './commands/apply-context.js';
-import { applyBeginEpochs, beginEpoch } from './commands/begin-epochs.js';
-import { decodeCommand } from './commands/codec.js';
-import type { StreamsCommand } from './commands/commands.js';
-import { applyCreateStream } from './commands/create-stream.js';
-import { applyDeleteStream } from './commands/delete-stream.js';
-import { applyDropProducers } from './commands/drop-producers.js';
-import { applyCloseEmptyShard, applyDeleteEmptyTopic } from './commands/empty-topic-commands.js';
-import { applyEraseRecords, applyForgetErased } from './commands/erasure-commands.js';
-import { applyMergeSegments } from './commands/merge-segments.js';
-import { applyLowerFirstSeq, applyRecoverSegment } from './commands/recover-segment.js';
-import { applyRecoverProducers, applyRecoverStream } from './commands/recovery-commands.js';
-import { applyResetTime } from './commands/reset-time.js';
-import {
-  applyAbortSegments,
-  applyBeginSegment,
-  applyLoseSegment,
-  applySealSegment,
-  loseSegments,
-} from './commands/segment-commands.js';
-import { applySetFirstSeq } from './commands/set-first-seq.js';
-import {
-  applyCreateShard,
-  applyDeleteShard,
-  applyGrowTopic,
-  applyMarkKeyed,
-  applyUpdateShard,
-} from './commands/shard-commands.js';
-import { applyUpdateProducer } from './commands/update-producer.js';
-import { applyUpdateStream } from './commands/update-stream.js';
+import { beginEpoch } from './commands/begin-epochs.js';
+import { applyCommand, decodeCommand } from './commands/codec.js';
+import { loseSegments } from './commands/segment-commands.js';
 import { EntryTime } from './commands/entry-time.js';
 import { loadStreams } from './state/load.js';
 import { loadSegments } from './state/load-segments.js';
@@ -223,65 +195,6 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
    */
   longestGapMs(nowMs: number): number {
     return this.#time.longestGapMs(nowMs);
-  }
-}
-
-function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsResult {
-  switch (command.type) {
-    case 'create-stream':
-      return applyCreateStream(command, context);
-    case 'update-stream':
-      return applyUpdateStream(command, context);
-    case 'delete-stream':
-      return applyDeleteStream(command, context);
-    case 'create-shard':
-      return applyCreateShard(command, context);
-    case 'update-shard':
-      return applyUpdateShard(command, context);
-    case 'grow-topic':
-      return applyGrowTopic(command, context);
-    case 'mark-keyed':
-      return applyMarkKeyed(command, context);
-    case 'delete-shard':
-      return applyDeleteShard(command, context);
-    case 'close-empty-shard':
-      return applyCloseEmptyShard(command, context);
-    case 'delete-empty-topic':
-      return applyDeleteEmptyTopic(command, context);
-    case 'append':
-      return applyAppend(command, context);
-    case 'update-producer':
-      return applyUpdateProducer(command, context);
-    case 'reset-time':
-      return applyResetTime(command, context);
-    case 'set-first-seq':
-      return applySetFirstSeq(command, context);
-    case 'drop-producers':
-      return applyDropProducers(command, context);
-    case 'begin-epochs':
-      return applyBeginEpochs(command, context);
-    case 'begin-segment':
-      return applyBeginSegment(command, context);
-    case 'seal-segment':
-      return applySealSegment(command, context);
-    case 'merge-segments':
-      return applyMergeSegments(command, context);
-    case 'abort-segments':
-      return applyAbortSegments(command, context);
-    case 'lose-segment':
-      return applyLoseSegment(command, context);
-    case 'erase-records':
-      return applyEraseRecords(command, context);
-    case 'forget-erased':
-      return applyForgetErased(command, context);
-    case 'recover-stream':
-      return applyRecoverStream(command, context);
-    case 'recover-producers':
-      return applyRecoverProducers(command, context);
-    case 'recover-segment':
-      return applyRecoverSegment(command, context);
-    case 'lower-first-seq':
-      return applyLowerFirstSeq(command, context);
   }
 }
 

@@ -1,32 +1,11 @@
 /** Every metric of the write-ahead log; docs/reference/metrics.md is made from the names and help texts. */
-import {
-  latencyBoundsSeconds,
-  type Counter,
-  type Gauge,
-  type Histogram,
-  type Metrics,
-} from '../../lib/base/ports/metrics.js';
+import { latencyBoundsSeconds, type Metrics } from '../../lib/base/ports/metrics.js';
 
-export interface WalMetrics {
-  readonly fsyncSeconds: Histogram;
-  readonly writeSeconds: Histogram;
-  readonly groupBytes: Histogram;
-  readonly groups: Counter;
-  readonly writtenBytes: Counter;
-  readonly entries: Counter;
-  readonly readBytes: Counter;
-  readonly segments: Gauge;
-  readonly bytes: Gauge;
-  readonly pendingBytes: Gauge;
-  readonly spaceLow: Gauge;
-  readonly segmentsMade: Counter;
-  readonly stalls: Counter;
-  readonly stallSeconds: Histogram;
-}
+export type WalMetrics = Readonly<ReturnType<typeof walMetrics>>;
 
 const groupBoundsBytes = [256, 1024, 4096, 16_384, 65_536, 262_144, 1_048_576, 4_194_304, 16_777_216];
 
-export function walMetrics(metrics: Metrics): WalMetrics {
+export function walMetrics(metrics: Metrics) {
   return {
     fsyncSeconds: metrics.histogram(
       'logboom_wal_fsync_seconds',

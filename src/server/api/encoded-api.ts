@@ -6,14 +6,12 @@ import type { Requirement } from '../auth/permissions.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { allMethods, type Method, type MethodName } from '../../lib/proto/methods.js';
 import type { AdapterCall } from './common/calls.js';
-import type { CallContext, MessageSink, ResponseWriter } from './common/context.js';
-import type { NodeServiceName } from './common/service-methods.js';
+import type { CallContext, MessageSink, NodeServiceName, ResponseWriter } from './common/context.js';
 import { methodTable, type SessionRow, type StreamRow, type UnaryRow } from './method-table.js';
 import type { Services } from './services.js';
 import { withStaleness } from './stale-calls.js';
 import type { SessionChannel } from './streams/append-session.js';
-import { decodeColdRequest } from './wire/cold-requests.js';
-import { encodeColdResponse } from './wire/cold-responses.js';
+import { decodeColdRequest, encodeColdResponse } from './wire/cold-messages.js';
 import { streamNameOf } from './wire/stream-name.js';
 
 /** Returns a `handle` that calls the method in its `NodeService`. `ServiceMethods` guarantees that the function exists. */

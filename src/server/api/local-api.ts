@@ -12,7 +12,7 @@ import type { Api, AppendSession, RequestContext } from './api.js';
 import type { EncodedApi } from './encoded-api.js';
 import { encodeRequest, LocalCall, pulled } from './local-call.js';
 import { LogboomError } from '../../lib/base/errors.js';
-import { knownReason } from './common/forwarded-error.js';
+import { knownReason } from './common/error-reporter.js';
 import type { SessionListener } from './streams/append-session.js';
 
 /** The typed API. It encodes its requests, so that they take the same path as those of gRPC, forwarding included. */

@@ -5,12 +5,10 @@
 import type { ClusterPermission, Requirement, StreamPermission } from '../auth/permissions.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { MethodName, MethodNameOf, ServerStreamMethodName, UnaryMethodName } from '../../lib/proto/methods.js';
-import type { CallContext, MessageSink } from './common/context.js';
-import type { MethodInput, MethodOutput, NodeServiceName } from './common/service-methods.js';
+import type { CallContext, MessageSink, MethodInput, MethodOutput, NodeServiceName } from './common/context.js';
 import * as routes from './routes.js';
 import type { Services } from './services.js';
-import type { SessionChannel } from './streams/append-session.js';
-import { sessionRequirement } from './streams/authorized-appends.js';
+import { sessionRequirement, type SessionChannel } from './streams/append-session.js';
 import { decodeGetContextRequest, decodeReadRequest } from './wire/requests.js';
 import { streamNameOf } from './wire/stream-name.js';
 

@@ -7,9 +7,8 @@ import type { DiskSpace } from '../../core/disk-space/disk-space.js';
 import { mayWatch, type Watched } from '../auth/watching.js';
 import type { Configuration } from '../config/index.js';
 import type { Api } from './api.js';
-import type { CallContext } from './common/context.js';
+import type { CallContext, NodeServiceName, ServiceMethods } from './common/context.js';
 import { serveLeaderCall } from './common/leader-call.js';
-import type { NodeServiceName, ServiceMethods } from './common/service-methods.js';
 import type { Finding } from './diagnosis/finding.js';
 import type { ClusterAccess, Services, SharedServices } from './services.js';
 

@@ -23,7 +23,7 @@ import type { CallContext, UnaryMethod } from './common/context.js';
 import type { ForwardedMethod } from './forwarding/forwarding.js';
 import type { Services } from './services.js';
 import { isUnknownMethod } from './topics/released-leader.js';
-import { encodeColdResponse } from './wire/cold-responses.js';
+import { encodeColdResponse } from './wire/cold-messages.js';
 import { timeModes } from '../../lib/parsers/event-time/finder.js';
 import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 

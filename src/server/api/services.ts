@@ -12,11 +12,10 @@ import { metadataPartition } from '../cluster/index.js';
 import type { AgreedSettings, Leaders, Partitions, PeerCalls, StreamsReplica } from '../cluster/index.js';
 import type { AppendLoad, MembershipAdmin } from '../cluster/for-admin.js';
 import type { Configuration } from '../config/index.js';
-import type { ClusterNodes } from './admin/cluster-nodes.js';
+import { routeToNode, type ClusterNodes } from './admin/cluster-nodes.js';
 import { ClusterMethods, type NodeFacts } from './admin/cluster-service.js';
 import { DiagnoseMethod, type DiagnoseParts } from './admin/diagnose-method.js';
 import { DivergedMethods } from './admin/diverged-methods.js';
-import { routeToNode, type RouteToNode } from './admin/named-node.js';
 import { SegmentMethods } from './admin/segment-methods.js';
 import { GrowthMethod } from './admin/growth-method.js';
 import { MembershipMethods } from './admin/membership-methods.js';
@@ -34,15 +33,14 @@ import { Calls } from './common/calls.js';
 import { ErrorReporter } from './common/error-reporter.js';
 import { QueryLimits } from './common/query-limits.js';
 import { Router } from './common/routing.js';
-import type { NodeServiceName, ServiceMethods } from './common/service-methods.js';
+import type { NodeServiceName, ServiceMethods } from './common/context.js';
 import { NodeProofs } from './forwarding/node-proofs.js';
 import { Forwarding } from './forwarding/forwarding.js';
 import type { RemoteCalls } from './forwarding/remote-calls.js';
 import { StaleCalls } from './stale-calls.js';
-import { allStreams, type ListStreams } from './streams/all-streams.js';
-import { runAppendSession, type RunSession } from './streams/append-session.js';
+import { allStreams, type ListStreams } from './streams/list-streams.js';
+import { authorizedAppends, runAppendSession, type RunSession } from './streams/append-session.js';
 import { AppendHandler, LocalAppends } from './streams/appends.js';
-import { authorizedAppends } from './streams/authorized-appends.js';
 import type { DirectRules } from './streams/direct-appends.js';
 import { RateLimits } from './streams/rate-limits.js';
 import { ReadBounds } from './streams/read-bounds.js';
@@ -50,7 +48,7 @@ import { Pages, Reads } from './streams/reads.js';
 import { StreamMethods } from './streams/stream-service.js';
 import type { SystemStreamParts } from './streams/system-stream.js';
 import { Tails } from './streams/tails.js';
-import { streamCalls } from './topic-reads/stream-calls.js';
+import { streamCalls } from './topic-reads/shard-calls.js';
 import { TopicReads } from './topic-reads/topic-reads.js';
 import { Audit } from './topics/audit.js';
 import { LocalLimitPolicy } from './topics/local-limits.js';
@@ -149,37 +147,10 @@ interface StreamServices {
   readonly tails: Tails;
 }
 
-interface TopicServices {
-  readonly topicReads: TopicReads;
-  readonly topicCatalog: TopicCatalog;
-  readonly topicChanges: TopicChanges;
-  readonly newTopics: NewTopics;
-  readonly localLimits: LocalLimitPolicy;
-  readonly shards: ShardSync;
-  readonly shardSteps: ShardSteps;
-  readonly releasedLeader: ReleasedLeader;
-}
-
-interface AdminServices {
-  readonly cluster: ClusterMethods;
-  readonly diagnosis: DiagnoseMethod;
-  readonly streamGrowth: StreamGrowth;
-  readonly growth: GrowthMethod;
-  readonly snapshots: SnapshotMethods;
-  readonly repository: RepositoryMethods;
-  readonly segments: SegmentMethods;
-  readonly diverged: DivergedMethods;
-  readonly toNode: RouteToNode;
-  readonly repositoryMove: RepositoryMove;
-  readonly transfers: TransferMethod;
-  readonly verification: VerifyMethod;
-  readonly membership: MembershipMethods;
-}
-
 export type Services = SharedServices &
   StreamServices &
-  TopicServices &
-  AdminServices & { readonly agents: AgentMethods };
+  Readonly<ReturnType<typeof topicServices>> &
+  Readonly<ReturnType<typeof adminServices>> & { readonly agents: AgentMethods };
 
 export function makeServices(parts: ServicesParts, shared: SharedServices, masks: DirectRules | undefined): Services {
   const streams = streamServices(parts, shared, masks);
@@ -326,7 +297,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices, masks: Dir
   };
 }
 
-function topicServices(parts: ServicesParts, shared: SharedServices, local: StreamServices): TopicServices {
+function topicServices(parts: ServicesParts, shared: SharedServices, local: StreamServices) {
   const { forwarding, readBudget, router } = shared;
   const { streams, listStreams, featureLevel } = local;
   const { clock, crc32 } = parts.environment;
@@ -362,7 +333,7 @@ function adminServices(
   parts: ServicesParts,
   { router, hasReplica, forwarding }: SharedServices,
   local: StreamServices,
-): AdminServices {
+) {
   const { environment, configuration, partitions, nodeFacts, replicaOf, serviceFindings } = parts;
   const { leaders, remote, nodes } = parts.cluster;
   const membership = new MembershipMethods(parts.cluster.membership, environment.random);

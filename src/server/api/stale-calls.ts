@@ -8,7 +8,7 @@ import type { ClusterNodes } from './admin/cluster-nodes.js';
 import type { CallContext } from './common/context.js';
 import type { Router } from './common/routing.js';
 import { StaleView } from './common/stale-view.js';
-import { encodeColdResponse } from './wire/cold-responses.js';
+import { encodeColdResponse } from './wire/cold-messages.js';
 import { loadMethod } from './wire/descriptors.js';
 
 export interface StaleCallsParts {

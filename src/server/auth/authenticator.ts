@@ -3,11 +3,15 @@ import { LogboomError, outcomeUnknown } from '../../lib/base/errors.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import { NodePasses } from './node-passes.js';
-import { matchesStreamPattern } from './stream-pattern.js';
+import {
+  matchesStreamPattern,
+  type ClusterPermission,
+  type Requirement,
+  type StreamPermission,
+} from './permissions.js';
 import { clusterTokenPrefix, digestOf, newToken, type TokenTable } from './token-table.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Counter, Gauge } from '../../lib/base/ports/metrics.js';
-import type { ClusterPermission, Requirement, StreamPermission } from './permissions.js';
 import type { Rights, TokenEntry } from './tokens-file.js';
 
 /** The authenticated caller of one call. */

@@ -22,11 +22,16 @@ import { parseCalendarTime } from '../../lib/base/calendar-time.js';
 import { LogboomError, messageOf } from '../../lib/base/errors.js';
 import { nearestName } from '../../lib/base/suggest.js';
 import { formatRate, parseRate } from '../../lib/base/units.js';
-import { clusterPermissions, streamPermissions, type ClusterPermission, type StreamPermission } from './permissions.js';
-import { patternFault } from './stream-pattern.js';
+import {
+  clusterPermissions,
+  patternFault,
+  streamPermissions,
+  type ClusterPermission,
+  type StreamPermission,
+} from './permissions.js';
 
 export interface StreamGrant {
-  /** Patterns of stream names; see stream-pattern.ts. */
+  /** Patterns of stream names; see permissions.ts. */
   readonly streams: readonly string[];
   readonly rights: readonly StreamPermission[];
 }

@@ -6,11 +6,20 @@ import { advertisedLinkAddress, type Configuration } from '../config/index.js';
 import { supportedFeatureLevel, type NodeDescription } from '../../core/metadata/index.js';
 import { ClockComparison } from './clocks/clock-comparison.js';
 import { ClusterView } from './common/cluster-view.js';
-import { appliedState, LocalReplicas } from './common/local-replicas.js';
-import { MetadataProposals, notMetadataLeader, reportMethod } from './common/metadata-proposals.js';
 import { partitionsOf, type Partitions } from './common/partitions.js';
+import {
+  appliedState,
+  asMetadataReplica,
+  asStreamsReplica,
+  holdsStreams,
+  LocalReplicas,
+  metadataPartition,
+  type NodeManager,
+  type NodeReplica,
+  type OwnStreamsReplica,
+} from './common/replicas.js';
+import { MetadataProposals, notMetadataLeader, reportMethod } from './common/metadata-proposals.js';
 import { metadataPlacement } from './common/replica-directory.js';
-import { asMetadataReplica, asStreamsReplica, holdsStreams, metadataPartition } from './common/replicas.js';
 import { PeerChecks, type PeerChecksParts } from './fitness/peer-checks.js';
 import { initializeMetadata } from './formation/cluster-start.js';
 import { Leaders } from './leadership/leaders.js';
@@ -38,7 +47,6 @@ import type { MemberEnvironment } from './clocks/majority-clock.js';
 import type { DataDirectory } from './common/data-directory.js';
 import type { FormationRecord } from './common/formation-record.js';
 import type { MemberOptions } from './common/partition-options.js';
-import type { NodeManager, NodeReplica, OwnStreamsReplica } from './common/replicas.js';
 import type { LoadScale } from './leadership/append-load.js';
 import type { MembershipAdmin } from './membership/membership.js';
 import type { RegistrationParts } from './membership/registration.js';

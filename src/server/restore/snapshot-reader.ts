@@ -1,5 +1,6 @@
 /** Reads a partition's streams from its snapshot in the repository, without restoring it. Only the chunks that are asked for are fetched. */
 import { Semaphore } from '../../lib/async/semaphore.js';
+import { firstIndexWhere } from '../../lib/base/binary-search.js';
 import type { Lsn } from '../../lib/base/ids.js';
 import type { IndexEntry, StateReader } from '../../lib/base/state-machine.js';
 import { readIndexEntries, readRecordsEntries, salvageSegments } from '../../core/snapshot/index.js';
@@ -130,12 +131,5 @@ export async function snapshotReader(
 }
 
 function countBelow(entries: readonly IndexEntry[], key: Uint8Array): number {
-  let low = 0;
-  let high = entries.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (Buffer.compare((entries[middle] as IndexEntry).key, key) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstIndexWhere(entries.length, (at) => Buffer.compare((entries[at] as IndexEntry).key, key) >= 0);
 }

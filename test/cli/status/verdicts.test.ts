@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { recoveryPointText } from '../../../src/cli/output/recovery-point.js';
 import { Node, Partition, type Replica } from '../../../src/lib/proto/generated/logboom/v1/cluster.js';
-import { clusterFindings } from '../../../src/server/api/diagnosis/cluster-findings.js';
+import { clusterFindings } from '../../../src/server/api/diagnosis/diagnose.js';
 import { findUnreadable } from '../../../src/server/api/diagnosis/unreadable.js';
 
 type NodeFields = Parameters<typeof Node.fromPartial>[0];

@@ -6,6 +6,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { InvariantViolation } from '../../../src/lib/base/assert.js';
 import { isLogboomError } from '../../../src/lib/base/errors.js';
+import { slotOf } from '../../../src/lib/base/hash-slot.js';
 import { asNodeId, asPartitionId, asReplicaId } from '../../../src/lib/base/ids.js';
 import { decodeCommand } from '../../../src/core/metadata/commands/codec.js';
 import {
@@ -13,7 +14,6 @@ import {
   decodePartitionTable,
   encodeCommand,
   encodePartitionTable,
-  routeOf,
   settingRules,
 } from '../../../src/core/metadata/index.js';
 import type { MetadataCommand, NodeView, PartitionView } from '../../../src/core/metadata/index.js';
@@ -270,25 +270,17 @@ describe('damage', () => {
 });
 
 describe('routing', () => {
-  test('a stream has the slot of its CRC-32, and the replicas of its partition', () => {
+  test('a stream has the slot of its CRC-32, and the partition of its slot', () => {
     const { state } = Cluster.of(3, { partitions: 7 });
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme', minLength: 1 }), (name) => {
-        const route = routeOf(decodePartitionTable(encodePartitionTable(state)), name, crc32);
-        expect(route.slot).toBe(crc32(Buffer.from(name)) % 4096);
-        expect(route.partitionId).toBe(1 + (route.slot % 7));
-        expect(route.replicas).toEqual(state.partitions.get(route.partitionId)!.replicas);
+        const { slots } = decodePartitionTable(encodePartitionTable(state));
+        const slot = slotOf(name, slots.length, crc32);
+        expect(slot).toBe(crc32(Buffer.from(name)) % 4096);
+        expect(slots[slot]).toBe(1 + (slot % 7));
       }),
       { numRuns: 50 },
     );
-  });
-
-  test('whoever may lead is named, those that come or go last, a lost one never', () => {
-    const states = ['leaving', 'joining', 'lost', 'settled'] as const;
-    const replicas = states.map((state, at) => ({ ...partition.replicas[0]!, replicaId: asReplicaId(at + 1), state }));
-    const one = { ...partition, replicas, id: asPartitionId(1) };
-    const route = routeOf({ ...table, partitions: new Map([[one.id, one]]), slots: slotsOfPattern([1]) }, 'a', crc32);
-    expect(route.replicas.map(({ state }) => state)).toEqual(['settled', 'leaving', 'joining']);
   });
 });
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { LinkBacklog } from '../../../src/lib/base/link-backlog.js';
-import { linkRoom } from '../../../src/core/partition/consensus/link-room.js';
+import { linkRoom } from '../../../src/core/partition/consensus/replica-group.js';
 import { bytes, ledGroup, settleAll } from '../raft/harness.js';
 
 const link = (roomBytes: number, more = {}): LinkBacklog => ({

@@ -1,6 +1,6 @@
 /** Merging on one node: what it keeps, what bounds it, and its races. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Candidates } from '../../../src/core/sealing/merge-candidates.js';
+import { Candidates } from '../../../src/core/sealing/merger.js';
 import type { SealingOptions } from '../../../src/core/sealing/types.js';
 import { UnarchivedFiles } from '../../../src/core/sealing/unarchived-files.js';
 import {

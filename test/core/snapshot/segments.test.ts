@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { segmentTarget, SegmentFiles } from '../../../src/core/partition/index.js';
-import { verifyReplica } from '../../../src/core/partition/repair/verification.js';
+import { verifyReplica } from '../../../src/core/partition/repair/replica-repair.js';
 import {
   CollectionMemory,
   removeDamaged,

@@ -44,7 +44,7 @@ describe('a connection that is not sound', () => {
     proxy.damageAfter(50_000);
     one.links.send(two.id, p1, [appendOf(new Uint8Array(200_000))]);
     await until(() => statusOf(one, two).lastFailure !== undefined, 'the damage to be found');
-    expect(statusOf(one, two).lastFailure?.error.reason).toBe('LINK_CORRUPT');
+    expect(statusOf(one, two).lastFailure?.reason).toBe('LINK_CORRUPT');
     expect(two.delivered).toEqual([]);
     expect(two.warnings).toEqual(['received malformed bytes from a node']);
     await until(() => isConnected(one, two), 'the link');
@@ -59,7 +59,7 @@ describe('a connection that is not sound', () => {
     await until(() => isConnected(one, two), 'the link');
     one.links.send(two.id, p1, [appendOf(new Uint8Array(200_000))]);
     await until(() => statusOf(one, two).lastFailure !== undefined, 'the refusal');
-    expect(statusOf(one, two).lastFailure?.error).toMatchObject({ reason: 'LINK_CORRUPT', facts: { fault: 'length' } });
+    expect(statusOf(one, two).lastFailure).toMatchObject({ reason: 'LINK_CORRUPT', facts: { fault: 'length' } });
   });
 
   it('that passes nothing on is torn down with its calls, and made again', async () => {
@@ -73,7 +73,7 @@ describe('a connection that is not sound', () => {
       facts: { outcome: 'unknown' },
     });
     await until(() => !isConnected(one, two), 'the link to be found dead');
-    expect(statusOf(one, two).lastFailure?.error.message).toContain('no answer to a ping');
+    expect(statusOf(one, two).lastFailure?.message).toContain('no answer to a ping');
     proxy.hold(false);
     await until(() => isConnected(one, two), 'the link');
   });

@@ -80,7 +80,7 @@ describe('messages', () => {
     await two.links.stop();
     await until(() => statusOf(one, two).state === 'waiting', 'the link to break');
     expect(one.losses).toEqual([{ node: two.id, partitions: 'all' }]);
-    expect(statusOf(one, two).lastFailure?.error.reason).toBe('NODE_UNREACHABLE');
+    expect(statusOf(one, two).lastFailure?.reason).toBe('NODE_UNREACHABLE');
     await expect(one.links.call(two.id, 'echo', new Uint8Array(1))).rejects.toMatchObject({
       reason: 'NODE_UNREACHABLE',
     });
@@ -141,7 +141,7 @@ describe('two processes with one data directory', () => {
     const copy = await startNode(2);
     copy.links.setPeer(one.id, one.address);
     await until(() => (one.counters.get('logboom_link_refused_total') ?? 0) >= 3, 'some refusals');
-    expect(statusOf(copy, one).lastRefusal?.error).toMatchObject({
+    expect(statusOf(copy, one).lastRefusal).toMatchObject({
       reason: 'NODE_RUNS_TWICE',
       message: expect.stringContaining('stop the one that was started with the copy') as string,
     });
@@ -205,7 +205,7 @@ describe('strangers', () => {
     });
     one.links.setPeer(expected ?? two.id, two.address);
     await until(() => (two.counters.get('logboom_link_refused_total') ?? 0) >= 3, 'some refusals');
-    expect(one.links.status[0]?.lastRefusal?.error.reason).toBe(reason);
+    expect(one.links.status[0]?.lastRefusal?.reason).toBe(reason);
     one.links.send(expected ?? two.id, p1, [heartbeat(1)]);
     expect(two.delivered).toEqual([]);
     expect(one.warnings).toEqual(['peer connection rejected']);

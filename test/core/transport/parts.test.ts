@@ -12,7 +12,7 @@ import {
 import { LogRate } from '../../../src/lib/base/log-rate.js';
 import { resolveLinkOptions } from '../../../src/core/transport/common/options.js';
 import { OutgoingQueue } from '../../../src/core/transport/common/outgoing-queue.js';
-import { CallBudget } from '../../../src/core/transport/http2/call-budget.js';
+import { CallBudget } from '../../../src/core/transport/http2/peer-link.js';
 import { appendOf, heartbeat } from './support/nodes.js';
 
 const [p1, p2] = [asPartitionId(1), asPartitionId(2)];

@@ -59,7 +59,7 @@ describe('links with mutual TLS', () => {
       if (what === 'messages') {
         one.links.setPeer(two.id, two.address);
         await until(() => statusOf(one, two).lastRefusal !== undefined, 'the refusal');
-        expect(statusOf(one, two).lastRefusal?.error).toMatchObject({ reason: 'NODE_CERTIFICATE_MISMATCH' });
+        expect(statusOf(one, two).lastRefusal).toMatchObject({ reason: 'NODE_CERTIFICATE_MISMATCH' });
         one.links.send(two.id, asPartitionId(1), [heartbeat(1)]);
         await new Promise((resolve) => setTimeout(resolve, 100));
         expect(isConnected(one, two)).toBe(false);
@@ -84,7 +84,7 @@ describe('links with mutual TLS', () => {
     const two = await startNode(2, { tls: { ...cluster, namesOf: () => [] }, identity: { clusterId } });
     one.links.setPeer(two.id, two.address);
     await until(() => statusOf(one, two).lastRefusal !== undefined, 'the refusal');
-    expect(statusOf(one, two).lastRefusal?.error).toMatchObject({ reason });
+    expect(statusOf(one, two).lastRefusal).toMatchObject({ reason });
     expect(isConnected(one, two)).toBe(false);
   });
 

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, readFileSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, type TestContext } from 'vitest';
-import { covers, type DiskMark } from '../../../src/server/cluster/rollback/disk-mark.js';
+import { covers, type DiskMark } from '../../../src/server/cluster/rollback/marks-file.js';
 import { eventually } from '../../support/patience.js';
 import { rot } from '../../support/sealing/bit-rot.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';

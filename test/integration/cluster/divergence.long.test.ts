@@ -12,9 +12,9 @@ import { eventually, patienceMs } from '../../support/patience.js';
 const trigger = 86_400_321;
 const defect = {
   file: 'core/streams/commands/update-stream.js',
-  from: 'export function applyUpdateStream(command, context) {',
+  from: 'function applyUpdateStream(command, context) {',
   to: `const spoiled = new Set();
-export function applyUpdateStream(command, context) {
+function applyUpdateStream(command, context) {
     const name = context.streams.applyingById(command.streamId)?.name;
     if (command.retentionAgeMs === ${trigger} && !spoiled.has(name)) {
         spoiled.add(name);

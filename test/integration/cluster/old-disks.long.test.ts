@@ -2,7 +2,7 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { covers, type DiskMark } from '../../../src/server/cluster/rollback/disk-mark.js';
+import { covers, type DiskMark } from '../../../src/server/cluster/rollback/marks-file.js';
 import { eventually } from '../../support/patience.js';
 import { runHere } from '../../cli/command-runner.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';

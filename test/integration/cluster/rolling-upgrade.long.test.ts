@@ -27,26 +27,17 @@ const nextBuildEdits: readonly Edit[] = [
   { file: 'core/metadata/feature-level.js', from: 'supportedFeatureLevel = ', to: 'supportedFeatureLevel = 1 + ' },
   {
     file: 'core/streams/commands/codec.js',
-    from: 'function decoderOf(type) {',
-    to: `function decoderOf(type) {
-    if (type === 99) {
-        const decode = (header) => {
-            const command = decodeUpdateStream(header);
+    from: 'const definitions = {',
+    to: `const definitions = {
+    'update-stream-2': {
+        ...updateStream,
+        type: 99,
+        sinceFeatureLevel: ${nextLevel},
+        decode: (header) => {
+            const command = updateStream.decode(header);
             return { ...command, retentionAgeMs: command.retentionAgeMs + 1 };
-        };
-        return { version: 1, hasPayload: false, decode };
-    }`,
-  },
-  {
-    file: 'core/streams/commands/codec.js',
-    from: 'function headerOf(command) {',
-    to: `function headerOf(command) {
-    if (command.type === 'update-stream-2') return { type: 99, version: 1, fields: encodeUpdateStream(command) };`,
-  },
-  {
-    file: 'core/streams/commands/codec.js',
-    from: "'update-stream': 1,",
-    to: `'update-stream': 1,\n    'update-stream-2': ${nextLevel},`,
+        },
+    },`,
   },
   {
     file: 'core/streams/commands/codec.js',

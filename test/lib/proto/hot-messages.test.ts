@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import * as tables from '../../../src/lib/proto/hot-messages.js';
 import type { SchemaField } from '../../../src/lib/proto/schema.js';
 import { definition } from '../../client/fake-server.js';
-import { decodeColdRequest } from '../../../src/server/api/wire/cold-requests.js';
+import { decodeColdRequest } from '../../../src/server/api/wire/cold-messages.js';
 import { ProtobufError } from '../../../src/lib/base/protobuf.js';
 import { allMethods, methods } from '../../../src/lib/proto/methods.js';
 

@@ -7,9 +7,9 @@ import type { LogboomError } from '../../../src/lib/base/errors.js';
 import { streamNameOf } from '../../../src/server/api/wire/stream-name.js';
 import { openAuthenticator } from '../../../src/server/auth/authenticator.js';
 import { methodTable } from '../../../src/server/api/method-table.js';
-import { decodeColdRequest } from '../../../src/server/api/wire/cold-requests.js';
+import { decodeColdRequest } from '../../../src/server/api/wire/cold-messages.js';
 import { methods, type Method, type MethodName } from '../../../src/lib/proto/methods.js';
-import { authorizedAppends } from '../../../src/server/api/streams/authorized-appends.js';
+import { authorizedAppends } from '../../../src/server/api/streams/append-session.js';
 import {
   decodeAppendRequest,
   decodeGetContextRequest,

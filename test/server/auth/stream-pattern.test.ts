@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { matchesStreamPattern, patternFault } from '../../../src/server/auth/stream-pattern.js';
+import { matchesStreamPattern, patternFault } from '../../../src/server/auth/permissions.js';
 import { isSoak } from '../../support/rounds.js';
 
 describe('a pattern and a name', () => {

@@ -5,7 +5,7 @@ import { RemoteReads } from '../../../src/core/partition/repository/remote-reads
 import { SegmentFiles } from '../../../src/core/partition/segments/segment-files.js';
 import { RetentionSchedule } from '../../../src/core/retention/retention-schedule.js';
 import type { RetentionTask } from '../../../src/core/retention/retention-task.js';
-import { Candidates } from '../../../src/core/sealing/merge-candidates.js';
+import { Candidates } from '../../../src/core/sealing/merger.js';
 import { Sealer } from '../../../src/core/sealing/sealer.js';
 import { Sealing } from '../../../src/core/sealing/sealing.js';
 import { Tiers, type FileFacts } from '../../../src/core/sealing/tiers.js';

@@ -6,11 +6,13 @@
  */
 import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { CollectionMemory, type ManifestEntry } from '../../snapshot/index.js';
+import { readJsonFile, writeJsonFile } from '../../../lib/base/json-file.js';
+import { isDiskError } from '../../../lib/base/ports/disk.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { CollectionMemory, type ManifestEntry, type UnusedAges } from '../../snapshot/index.js';
 import type { ArchivingContext, RepositoryGuards } from './archiving-context.js';
 import type { BootstrapHolds } from './bootstrap-holds.js';
 import type { RepositoryAccess } from './repository-access.js';
-import { UnusedObjectsFile } from './unused-objects-file.js';
 
 export interface GarbageCollectionParts extends ArchivingContext {
   readonly bootstrapHolds: Pick<BootstrapHolds, 'isAnyFetching'>;
@@ -123,5 +125,58 @@ export class GarbageCollection {
   /** Drops the cache of chunk names on non-leaders: it can be very large, and only a leader needs it again soon. */
   #forgetNames(): void {
     if (!this.job.isRunning && !this.#parts.replica.isLeader) this.#memory.named.clear();
+  }
+}
+
+const format = 1;
+
+/**
+ * Keeps a collector's observations across restarts, so that a node which restarts more often than the grace period still deletes.
+ * The file only saves time: without it, or if it cannot be read or written, the grace periods begin again.
+ */
+class UnusedObjectsFile {
+  readonly #environment: Environment;
+  readonly #path: string;
+  /** Whether the file may name an object. An idle partition writes nothing. */
+  #hasAges = false;
+
+  /** @param directory that of the replica's state store */
+  constructor(environment: Environment, directory: string) {
+    this.#environment = environment;
+    this.#path = `${directory}.unused.json`;
+  }
+
+  /** @param place names the repository and the prefix, because what was unused in one says nothing about another */
+  async load(place: string): Promise<CollectionMemory> {
+    const { disk, logger } = this.#environment;
+    try {
+      const stored = await readJsonFile(disk, this.#path, () => new Error('it is not JSON'));
+      this.#hasAges = stored !== undefined;
+      if (stored?.['format'] !== format || stored['place'] !== place) return new CollectionMemory();
+      if (stored['crc32'] !== this.#checksum(stored['ages'])) throw new Error('its checksum does not match');
+      return new CollectionMemory(stored['ages'] as UnusedAges);
+    } catch (error) {
+      this.#hasAges = true;
+      logger.info('the grace periods of unused objects begin again', { file: this.#path, error: String(error) });
+      return new CollectionMemory();
+    }
+  }
+
+  async save(place: string, { ages }: CollectionMemory): Promise<void> {
+    const hasAges = Object.values(ages).some((ofKind) => Object.keys(ofKind).length > 0);
+    if (!hasAges && !this.#hasAges) return;
+    this.#hasAges = true;
+    const { disk, logger } = this.#environment;
+    try {
+      await writeJsonFile(disk, this.#path, { format, place, ages, crc32: this.#checksum(ages) });
+      this.#hasAges = hasAges;
+    } catch (error) {
+      if (!isDiskError(error)) throw error;
+      logger.info('the grace periods of unused objects were not stored', { file: this.#path, error: String(error) });
+    }
+  }
+
+  #checksum(ages: unknown): number {
+    return this.#environment.crc32(new TextEncoder().encode(JSON.stringify(ages)));
   }
 }

@@ -1,13 +1,14 @@
 /** The Raft side of a replica: the core and its driver, the current leadership, and the configuration history. */
 import { assert } from '../../../lib/base/assert.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
-import { decodeConfChange, isOnlyVoter, membersOf, type RaftCore } from '../../raft/index.js';
+import type { LinkBacklog } from '../../../lib/base/link-backlog.js';
+import { decodeConfChange, isOnlyVoter, isQuorum, jointReached, membersOf, type RaftCore } from '../../raft/index.js';
 import type {
   ConfChange,
   ConfState,
-  RaftEntry,
   Leadership,
   LogStart,
+  RaftEntry,
   RaftMessage,
   RaftStatus,
   RequestResult,
@@ -16,7 +17,6 @@ import { ConfHistory } from './conf-history.js';
 import { ConfDurability } from './conf-durability.js';
 import { CoreDriver, type CoreDriverParts } from './core-driver.js';
 import { GracefulTransfer, type TransferOptions } from './leadership-transfer.js';
-import { linkRoom } from './link-room.js';
 import { LoadingLog } from './loading-log.js';
 import type { PartitionMetrics } from '../common/metrics.js';
 import { partitionStopped, refused, shuttingDown } from '../common/errors.js';
@@ -339,4 +339,30 @@ export class ReplicaGroup {
     this.#parts.onLeadership(isLost);
     this.#leadershipWatchers.wakeAll();
   }
+}
+
+/**
+ * Tells a leader's senders to slow down when the links that its entries must cross are full.
+ *
+ * Returns how many more bytes the links to a quorum take, as seen by an append of `bytes`. A slow follower holds up
+ * nobody while the others are a quorum.
+ */
+export function linkRoom(
+  { id, role, lastLsn, progress, confState }: RaftStatus,
+  backlogTo: (replicaId: ReplicaId) => LinkBacklog | undefined,
+  bytes: number,
+): number {
+  if (role !== 'leader') return Infinity;
+  const isInStep = (replica: ReplicaId): boolean =>
+    replica === id ||
+    progress.some((each) => each.replica === replica && each.state === 'replicate' && each.next > lastLsn);
+  // If a link whose node is behind in other partitions counted too, the leader could commit some partitions by one
+  // follower and the rest by the other. Both would then fall further behind for as long as the load lasts.
+  const isLevel = (replica: ReplicaId): boolean => isInStep(replica) && backlogTo(replica)?.isCatchingUp !== true;
+  const counts = isQuorum(confState, isLevel) ? isLevel : isInStep;
+  return jointReached(confState.voters, confState.votersOutgoing, (replica) => {
+    if (!counts(replica)) return 0;
+    const backlog = backlogTo(replica);
+    return backlog === undefined || bytes <= backlog.passingBytes ? Infinity : backlog.roomBytes;
+  });
 }

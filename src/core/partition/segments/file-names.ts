@@ -1,4 +1,5 @@
 /** The names of a replica's segment files. They take 16 bytes each, where a set of strings would take about 100. */
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 
 export const nameOf = ({ id, sha256 }: Pick<SegmentRef, 'id' | 'sha256'>): string => `${id}-${sha256.slice(0, 16)}.seg`;
@@ -25,13 +26,7 @@ export class FileNames {
   }
 
   countBelow(id: number): number {
-    let low = 0;
-    for (let high = this.#count; low < high;) {
-      const middle = (low + high) >>> 1;
-      if ((this.#ids[middle] as number) < id) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstIndexWhere(this.#count, (at) => (this.#ids[at] as number) >= id);
   }
 
   hasId(id: number): boolean {

@@ -21,8 +21,14 @@ import {
   segmentPrefix,
   type PartitionPrefixes,
 } from '../format/names.js';
-import type { SnapshotTools } from '../common/options.js';
-import type { Manifest, ManifestChunk, ManifestEntry, ManifestSegment, SegmentPage } from '../common/types.js';
+import type {
+  Manifest,
+  ManifestChunk,
+  ManifestEntry,
+  ManifestSegment,
+  SegmentPage,
+  SnapshotTools,
+} from '../common/types.js';
 import { pageIndexOf } from '../format/segment-page.js';
 import { fetchPage, listObjectsOf } from './segment-pages.js';
 

@@ -3,8 +3,7 @@ import { Codec, CompressionError } from '../../../lib/base/ports/compressor.js';
 import type { Bandwidth } from '../common/bandwidth.js';
 import { corrupt } from '../common/failures.js';
 import { contentHashOf } from '../format/manifest.js';
-import type { SnapshotTools } from '../common/options.js';
-import type { ManifestChunk } from '../common/types.js';
+import type { ManifestChunk, SnapshotTools } from '../common/types.js';
 
 /** Where the chunks of a partition's snapshots come from: a repository, or another replica. */
 export interface ChunkSource {

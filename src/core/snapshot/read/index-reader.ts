@@ -3,7 +3,7 @@ import type { ObjectOptions } from '../../object-store/types.js';
 import type { RecordsEntry } from '../../state-store/index.js';
 import { withSecondRead, type ArchivedObjects } from './archived-objects.js';
 import { Bandwidth } from '../common/bandwidth.js';
-import { hexOf, indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
+import { hexOf, indexEntriesOf, recordsEntriesOf } from '../format/chunk.js';
 import { fetchChunk } from './chunk-source.js';
 import { indexChunksOf } from '../format/manifest.js';
 import type { Manifest, RecordsChunk } from '../common/types.js';

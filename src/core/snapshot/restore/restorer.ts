@@ -18,13 +18,19 @@ import {
   type StateStoreSizes,
 } from '../../state-store/index.js';
 import { Bandwidth } from '../common/bandwidth.js';
-import { ChunkBuilder, chunkIndexEntryBytes, writeIndexEntry } from '../format/chunk.js';
-import { hexOf, indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
+import {
+  ChunkBuilder,
+  chunkIndexEntryBytes,
+  hexOf,
+  indexEntriesOf,
+  recordsEntriesOf,
+  writeIndexEntry,
+} from '../format/chunk.js';
 import { fetchChunk, type ChunkSource } from '../read/chunk-source.js';
 import { readAllSegments } from '../read/segment-pages.js';
 import { corrupt } from '../common/failures.js';
 import { readAhead } from '../common/in-flight.js';
-import { isOfMachine } from '../common/liveness.js';
+import { behind, indexPages, isOfMachine } from '../common/state-pages.js';
 import {
   contentHashOf,
   descriptorChunksOf,
@@ -43,7 +49,6 @@ import {
   type RestoreProgress,
   writeProgress,
 } from './restore-progress.js';
-import { behind, indexPages } from '../common/state-pages.js';
 import type {
   IndexChunk,
   Manifest,

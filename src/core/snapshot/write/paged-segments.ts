@@ -18,8 +18,7 @@ import type {
 } from '../../../lib/base/state-machine.js';
 import { behind, indexPages } from '../common/state-pages.js';
 import type { ChunkRange, IndexChunk, Manifest, ManifestChunk, ManifestSegment, Paging } from '../common/types.js';
-import { hexOf } from '../format/chunk-check.js';
-import { ChunkBuilder } from '../format/chunk.js';
+import { ChunkBuilder, hexOf } from '../format/chunk.js';
 import { descriptorChunksOf, fileBytesOf, pagesOf } from '../format/manifest.js';
 import { countBelow } from '../format/names.js';
 import { buildPage, describePage, pageIndexOf } from '../format/segment-page.js';

@@ -9,16 +9,21 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import type { IndexEntry, LogicalView, NamedSegment, SealedSummary } from '../../../lib/base/state-machine.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import { equalStateHashes, type StateSnapshot } from '../../state-store/index.js';
-import { hexOf } from '../format/chunk-check.js';
+import {
+  ChunkBuilder,
+  chunkHeaderBytes,
+  chunkIndexEntryBytes,
+  chunkRecordsEntryBytes,
+  hexOf,
+} from '../format/chunk.js';
 import { isUnusable, type ArchivedObjects } from '../read/archived-objects.js';
 import { Bandwidth } from '../common/bandwidth.js';
-import { ChunkBuilder, chunkHeaderBytes, chunkIndexEntryBytes, chunkRecordsEntryBytes } from '../format/chunk.js';
 import { onObject } from '../common/failures.js';
 import type { FreshChunks } from './fresh-chunks.js';
 import { TasksInFlight } from '../common/in-flight.js';
 import { KeyCuts } from './key-cuts.js';
 import { listAll } from '../common/listing.js';
-import { isLiveEntry, isLiveRecord, isOfMachine } from '../common/liveness.js';
+import { indexPages, isLiveEntry, isLiveRecord, isOfMachine } from '../common/state-pages.js';
 import {
   contentHashOf,
   encodeManifestInSteps,
@@ -40,7 +45,6 @@ import {
   type FindObject,
   type SegmentSources,
 } from './segment-objects.js';
-import { indexPages } from '../common/state-pages.js';
 import type {
   ChunkRange,
   Manifest,

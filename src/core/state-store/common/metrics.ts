@@ -1,26 +1,9 @@
 /** State store metrics: defined once per node, labelled by partition. */
-import {
-  type Counter,
-  type Gauge,
-  type Histogram,
-  latencyBoundsSeconds,
-  type Metrics,
-} from '../../../lib/base/ports/metrics.js';
+import { latencyBoundsSeconds, type Metrics } from '../../../lib/base/ports/metrics.js';
 
-export interface StateStoreMetrics {
-  readonly writeSeconds: Histogram;
-  readonly writtenBytes: Counter;
-  readonly flushSeconds: Histogram;
-  readonly flushes: Counter;
-  readonly flushedBytes: Counter;
-  readonly heldBytes: Gauge;
-  readonly persistedLsn: Gauge;
-  readonly corruptValues: Counter;
-  readonly physicalDeletions: Counter;
-  readonly failures: Counter;
-}
+export type StateStoreMetrics = Readonly<ReturnType<typeof stateStoreMetrics>>;
 
-export function stateStoreMetrics(metrics: Metrics): StateStoreMetrics {
+export function stateStoreMetrics(metrics: Metrics) {
   return {
     writeSeconds: metrics.histogram(
       'logboom_state_store_write_seconds',
@@ -64,13 +47,9 @@ export function stateStoreMetrics(metrics: Metrics): StateStoreMetrics {
   };
 }
 
-export interface FlushSchedulerMetrics {
-  readonly dirtyBytes: Gauge;
-  readonly started: Counter;
-  readonly writeStallSeconds: Histogram;
-}
+export type FlushSchedulerMetrics = Readonly<ReturnType<typeof flushSchedulerMetrics>>;
 
-export function flushSchedulerMetrics(metrics: Metrics): FlushSchedulerMetrics {
+export function flushSchedulerMetrics(metrics: Metrics) {
   return {
     dirtyBytes: metrics.gauge('logboom_state_store_dirty_bytes', 'Unflushed bytes of all state stores of the node.'),
     started: metrics.counter(

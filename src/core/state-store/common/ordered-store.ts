@@ -80,6 +80,8 @@ export interface StoreRange {
   readonly maxBytes?: number;
 }
 
+export type KeyRange = Omit<StoreRange, 'maxBytes'>;
+
 export interface StoreSnapshot {
   get(key: Uint8Array): Uint8Array | undefined;
   scan(range: StoreRange): Promise<StoreEntry[]>;

@@ -1,3 +1,5 @@
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
+
 /**
  * A sorted set of up to about 100,000 strings: an array of sorted arrays that are split when they are full, so that an
  * insertion moves hundreds of elements and not all of them. New keys wait unsorted until a range query: most sets get
@@ -74,14 +76,7 @@ export class SortedKeys {
 
   /** Returns the index of the first chunk whose last key is not below `key`, or the number of chunks if there is none. */
   #chunkOf(key: string): number {
-    let low = 0;
-    let high = this.#chunks.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#chunks[middle]?.at(-1) ?? '') < key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstIndexWhere(this.#chunks.length, (at) => (this.#chunks[at]?.at(-1) ?? '') >= key);
   }
 }
 
@@ -110,12 +105,5 @@ function split(keys: string[]): string[][] {
 }
 
 function lowerBound(keys: readonly string[], key: string): number {
-  let low = 0;
-  let high = keys.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((keys[middle] ?? '') < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstIndexWhere(keys.length, (at) => (keys[at] ?? '') >= key);
 }

@@ -3,7 +3,7 @@ import { totalBytes } from '../../../lib/base/bytes.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { IndexEntry, IndexWrite } from '../../../lib/base/state-machine.js';
 import { keyString } from '../common/key-strings.js';
-import { memtableEntryCharge, type StoreEntry } from '../common/ordered-store.js';
+import { type KeyRange, memtableEntryCharge, type StoreEntry } from '../common/ordered-store.js';
 import {
   type AppliedMark,
   deletionEntryBytes,
@@ -24,14 +24,6 @@ export interface HeldBatch {
   readonly doneWith: readonly Lsn[];
   /** The applied mark after these effects. */
   readonly mark: AppliedMark;
-}
-
-/** A range of index keys. */
-export interface HeldRange {
-  readonly from: Uint8Array;
-  readonly to: Uint8Array;
-  readonly limit: number;
-  readonly reverse?: boolean;
 }
 
 /** Memory overhead per buffered records value: its map entry and wrapper objects. */
@@ -244,7 +236,7 @@ export class HeldWrites {
    * Returns the newest buffered write of each key with `from <= key < to`, in scan order. Includes at least `limit`
    * writes that are not deletions, if there are that many. The result is a copy, unaffected by later writes.
    */
-  range({ from, to, limit, reverse = false }: HeldRange): IndexWrite[] {
+  range({ from, to, limit, reverse = false }: KeyRange): IndexWrite[] {
     if (this.#generations.length === 0) return [];
     const fromText = keyString(from);
     const toText = keyString(to);

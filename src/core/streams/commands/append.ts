@@ -1,5 +1,12 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { producerLimitReached, refused, streamGone, unmetCondition, type ApplyContext } from './apply-context.js';
+import {
+  producerLimitReached,
+  refused,
+  streamGone,
+  unmetCondition,
+  type ApplyContext,
+  type CommandDefinition,
+} from './apply-context.js';
 import { changeCheckpoint, decodeCheckpointChange, encodeCheckpointChange } from './change-checkpoint.js';
 import type { AppendCommand, SealedRepeat } from './commands.js';
 import { judgeProducer, type ProducerVerdict } from './judge-producer.js';
@@ -13,10 +20,17 @@ import type { StreamState } from '../state/stream-table.js';
 import { encodeStoredHead } from '../format/stored-records.js';
 import type { AppendId, ProducerPosition, StreamsResult } from '../common/types.js';
 
-export const appendType = 4;
-export const appendVersion = 1;
+export const append: CommandDefinition<AppendCommand> = {
+  type: 4,
+  version: 1,
+  sinceFeatureLevel: 1,
+  hasPayload: true,
+  encode: encodeAppend,
+  decode: decodeAppend,
+  apply: applyAppend,
+};
 
-export function encodeAppend(command: AppendCommand): readonly HeaderField[] {
+function encodeAppend(command: AppendCommand): readonly HeaderField[] {
   const { producer } = command;
   return [
     command.streamId,
@@ -76,7 +90,7 @@ function decodeRepeat(header: HeaderReader): SealedRepeat {
   };
 }
 
-export function decodeAppend(header: HeaderReader, payload: Uint8Array): AppendCommand {
+function decodeAppend(header: HeaderReader, payload: Uint8Array): AppendCommand {
   const command = {
     type: 'append',
     streamId: header.integer(),
@@ -119,7 +133,7 @@ function decodeProducer(header: HeaderReader): ProducerPosition | undefined {
  * The producer comes before the expected next seq, so that a conditional append that is retried after a lost response
  * is recognized as a duplicate instead of failing its condition.
  */
-export function applyAppend(command: AppendCommand, context: ApplyContext): StreamsResult {
+function applyAppend(command: AppendCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   const { id } = command;

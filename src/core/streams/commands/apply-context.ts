@@ -1,5 +1,6 @@
 /** The context in which a command is applied, and common rejections. */
 import type { ErrorFacts, Reason } from '../../../lib/base/errors.js';
+import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import type { StateTransaction } from '../../../lib/base/state-machine.js';
@@ -8,7 +9,7 @@ import type { ProducerTable } from '../state/producer-table.js';
 import type { SegmentTable } from '../state/segment-table.js';
 import { otherEpoch, viewOf, type StreamState, type StreamTable } from '../state/stream-table.js';
 import type { AppendCommand } from './commands.js';
-import type { RefusedResult } from '../common/types.js';
+import type { RefusedResult, StreamsResult } from '../common/types.js';
 
 export interface ApplyContext {
   readonly lsn: Lsn;
@@ -19,6 +20,21 @@ export interface ApplyContext {
   readonly producers: ProducerTable;
   readonly segments: SegmentTable;
   readonly clearing: ClearingWork;
+}
+
+/** Everything about one command. codec.ts lists the definitions. */
+export interface CommandDefinition<Command> {
+  /** The type number in the entry envelope. A number is never reused for another command. */
+  readonly type: number;
+  readonly version: number;
+  /** A new command gets the next level, and `supportedFeatureLevel` is raised to it. */
+  readonly sinceFeatureLevel: number;
+  readonly hasPayload?: true;
+  /** Returns the header fields that follow the version and the time. */
+  encode(command: Command): readonly HeaderField[];
+  /** @throws InvariantViolation */
+  decode(header: HeaderReader, payload: Uint8Array): Command;
+  apply(command: Command, context: ApplyContext): StreamsResult;
 }
 
 export function refused(reason: Reason, message: string, facts: ErrorFacts = {}): RefusedResult {

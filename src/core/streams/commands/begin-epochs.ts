@@ -1,7 +1,7 @@
 /** Begins new epochs for streams that have gone back, as a restore does. The records from each cut on stay where they are. */
-import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asSeq } from '../../../lib/base/ids.js';
-import type { ApplyContext } from './apply-context.js';
+import type { ApplyContext, CommandDefinition } from './apply-context.js';
 import type { BeginEpochsCommand } from './commands.js';
 import { forkedEpoch, forksKept } from '../common/fork.js';
 import type { StreamsResult } from '../common/types.js';
@@ -9,24 +9,26 @@ import { encodeLastEpochsValue } from '../format/epoch-values.js';
 import { lastEpochsKey } from '../format/keys.js';
 import type { StreamState } from '../state/stream-table.js';
 
-export const beginEpochsType = 33;
-export const beginEpochsVersion = 1;
-
-export function encodeBeginEpochs({ salt, cuts, history }: BeginEpochsCommand): readonly HeaderField[] {
-  return [salt, cuts.map(({ streamId, epoch, seq }) => [streamId, epoch, seq]), history ?? null];
-}
-
-export function decodeBeginEpochs(header: HeaderReader): BeginEpochsCommand {
-  return {
+export const beginEpochs: CommandDefinition<BeginEpochsCommand> = {
+  type: 33,
+  version: 1,
+  sinceFeatureLevel: sixthFeatureLevel,
+  encode: ({ salt, cuts, history }) => [
+    salt,
+    cuts.map(({ streamId, epoch, seq }) => [streamId, epoch, seq]),
+    history ?? null,
+  ],
+  decode: (header) => ({
     type: 'begin-epochs',
     salt: header.integer(),
     cuts: header.list((cut) => ({ streamId: cut.integer(), epoch: cut.integer(), seq: cut.integer() })),
     history: header.optionalText(),
-  };
-}
+  }),
+  apply: applyBeginEpochs,
+};
 
 /** Each stream is judged alone, so that the replay of one stream has the same effect on it. */
-export function applyBeginEpochs({ salt, cuts, history }: BeginEpochsCommand, context: ApplyContext): StreamsResult {
+function applyBeginEpochs({ salt, cuts, history }: BeginEpochsCommand, context: ApplyContext): StreamsResult {
   let isOutdated = false;
   for (const { streamId, epoch, seq } of cuts) {
     const stream = context.streams.applyingById(streamId);

@@ -295,19 +295,6 @@ export interface LowerFirstSeqCommand {
   readonly bytesBefore: number;
 }
 
-export type HistoryCommand =
-  | RecoverStreamCommand
-  | RecoverProducersCommand
-  | RecoverSegmentCommand
-  | LowerFirstSeqCommand
-  | BeginSegmentCommand
-  | SealSegmentCommand
-  | MergeSegmentsCommand
-  | AbortSegmentsCommand
-  | LoseSegmentCommand
-  | EraseRecordsCommand
-  | ForgetErasedCommand;
-
 export type StreamsCommand =
   | CreateStreamCommand
   | UpdateStreamCommand
@@ -324,4 +311,14 @@ export type StreamsCommand =
   | SetFirstSeqCommand
   | DropProducersCommand
   | BeginEpochsCommand
-  | HistoryCommand;
+  | RecoverStreamCommand
+  | RecoverProducersCommand
+  | RecoverSegmentCommand
+  | LowerFirstSeqCommand
+  | BeginSegmentCommand
+  | SealSegmentCommand
+  | MergeSegmentsCommand
+  | AbortSegmentsCommand
+  | LoseSegmentCommand
+  | EraseRecordsCommand
+  | ForgetErasedCommand;

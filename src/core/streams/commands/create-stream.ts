@@ -1,5 +1,5 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { refused, type ApplyContext } from './apply-context.js';
+import { refused, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { CreateStreamCommand } from './commands.js';
 import { refusedByKeepAll } from './keep-all.js';
 import { isSameConfig } from './stream-config.js';
@@ -8,10 +8,16 @@ import { noErasures } from '../common/erasures.js';
 import { isRecovering } from '../common/recovery.js';
 import type { RefusedResult, Sharding, StreamsResult } from '../common/types.js';
 
-export const createStreamType = 1;
-export const createStreamVersion = 1;
-
 type Creation = Omit<CreateStreamCommand, 'type'>;
+
+export const createStream: CommandDefinition<CreateStreamCommand> = {
+  type: 1,
+  version: 1,
+  sinceFeatureLevel: 1,
+  encode: encodeCreateStream,
+  decode: decodeCreateStream,
+  apply: applyCreateStream,
+};
 
 export function encodeCreateStream(command: Creation): readonly HeaderField[] {
   return [
@@ -41,7 +47,7 @@ export function decodeCreateStream(header: HeaderReader): CreateStreamCommand {
  * Creation is idempotent: the same configuration returns the existing stream, so a client can retry after a lost
  * response.
  */
-export function applyCreateStream(command: CreateStreamCommand, context: ApplyContext): StreamsResult {
+function applyCreateStream(command: CreateStreamCommand, context: ApplyContext): StreamsResult {
   const existing = context.streams.applyingByName(command.name);
   if (existing !== undefined) {
     if (command.ifNotExists || isRecovering(existing) || isSame(existing, command))

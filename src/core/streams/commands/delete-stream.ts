@@ -1,5 +1,4 @@
-import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { epochMismatch, isShard, streamGone, type ApplyContext } from './apply-context.js';
+import { epochMismatch, isShard, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { DeleteStreamCommand } from './commands.js';
 import { removeErasures } from './erasure-commands.js';
 import { topicProtected } from './protection.js';
@@ -10,18 +9,16 @@ import type { StreamState } from '../state/stream-table.js';
 import { isRecovering } from '../common/recovery.js';
 import type { StreamsResult } from '../common/types.js';
 
-export const deleteStreamType = 3;
-export const deleteStreamVersion = 1;
+export const deleteStream: CommandDefinition<DeleteStreamCommand> = {
+  type: 3,
+  version: 1,
+  sinceFeatureLevel: 1,
+  encode: (command) => [command.streamId, command.expectedEpoch ?? null],
+  decode: (header) => ({ type: 'delete-stream', streamId: header.integer(), expectedEpoch: header.optionalInteger() }),
+  apply: applyDeleteStream,
+};
 
-export function encodeDeleteStream(command: DeleteStreamCommand): readonly HeaderField[] {
-  return [command.streamId, command.expectedEpoch ?? null];
-}
-
-export function decodeDeleteStream(header: HeaderReader): DeleteStreamCommand {
-  return { type: 'delete-stream', streamId: header.integer(), expectedEpoch: header.optionalInteger() };
-}
-
-export function applyDeleteStream(command: DeleteStreamCommand, context: ApplyContext): StreamsResult {
+function applyDeleteStream(command: DeleteStreamCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   if (command.expectedEpoch !== undefined && command.expectedEpoch !== stream.epoch) {

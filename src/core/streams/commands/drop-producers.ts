@@ -1,26 +1,28 @@
-import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { streamGone, type ApplyContext } from './apply-context.js';
+import type { HeaderReader } from '../../../lib/base/header-reader.js';
+import { streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { DropProducersCommand } from './commands.js';
 import { encodeNumberValue, type ProducerValue } from '../format/index-values.js';
 import { droppedCheckpointKey } from '../format/keys.js';
 import { appendTimeOf, type StreamWithResets } from '../common/time-reset.js';
 import type { StreamsResult } from '../common/types.js';
 
-export const dropProducersType = 6;
-export const dropProducersVersion = 1;
+export const dropProducers: CommandDefinition<DropProducersCommand> = {
+  type: 6,
+  version: 1,
+  sinceFeatureLevel: 1,
+  encode: (command) => [command.streamId, command.idleMs, command.producerIds],
+  decode: decodeDropProducers,
+  apply: applyDropProducers,
+};
 
-export function encodeDropProducers(command: DropProducersCommand): readonly HeaderField[] {
-  return [command.streamId, command.idleMs, command.producerIds];
-}
-
-export function decodeDropProducers(header: HeaderReader): DropProducersCommand {
+function decodeDropProducers(header: HeaderReader): DropProducersCommand {
   const streamId = header.integer();
   const idleMs = header.integer();
   return { type: 'drop-producers', streamId, idleMs, producerIds: header.texts() };
 }
 
 /** The leader only names candidates. Each is checked again, because it may have been active since. */
-export function applyDropProducers(command: DropProducersCommand, context: ApplyContext): StreamsResult {
+function applyDropProducers(command: DropProducersCommand, context: ApplyContext): StreamsResult {
   const { streams, producers, transaction, timeMs } = context;
   const stream = streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);

@@ -2,22 +2,29 @@
  * The commands that delete a topic which a sender has created and which has stayed empty. Apply decides what is empty, so an
  * append is either before the command and defeats it, or after it and refused. api/topics/empty-topics.ts sends them.
  */
+import { fourthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { isRecovering } from '../common/recovery.js';
 import type { RefusedResult, StreamsResult, StreamView } from '../common/types.js';
 import { viewOf, type StreamState } from '../state/stream-table.js';
-import { refused, streamGone, type ApplyContext } from './apply-context.js';
+import { refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { EmptyTopicCommand } from './commands.js';
 import { removeStream } from './delete-stream.js';
 
-export const emptyTopicTypes = { 'close-empty-shard': 30, 'delete-empty-topic': 31 } as const;
-export const emptyTopicVersion = 1;
+export const closeEmptyShard: CommandDefinition<EmptyTopicCommand> = {
+  type: 30,
+  version: 1,
+  sinceFeatureLevel: fourthFeatureLevel,
+  encode: encodeEmptyTopic,
+  decode: (header) => decodeEmptyTopic('close-empty-shard', header),
+  apply: applyCloseEmptyShard,
+};
 
-export function encodeEmptyTopic({ streamId, revision, emptyMs }: EmptyTopicCommand): readonly HeaderField[] {
+function encodeEmptyTopic({ streamId, revision, emptyMs }: EmptyTopicCommand): readonly HeaderField[] {
   return [streamId, revision, emptyMs];
 }
 
-export function decodeEmptyTopic(type: EmptyTopicCommand['type'], header: HeaderReader): EmptyTopicCommand {
+function decodeEmptyTopic(type: EmptyTopicCommand['type'], header: HeaderReader): EmptyTopicCommand {
   return { type, streamId: header.integer(), revision: header.integer(), emptyMs: header.integer() };
 }
 
@@ -32,7 +39,7 @@ export function isEmptySince(stream: StreamView, sinceMs: number): boolean {
 }
 
 /** The shard takes the plan's revision, and stays closed until it is synced with another one. */
-export function applyCloseEmptyShard(command: EmptyTopicCommand, context: ApplyContext): StreamsResult {
+function applyCloseEmptyShard(command: EmptyTopicCommand, context: ApplyContext): StreamsResult {
   const { streamId, revision, emptyMs } = command;
   const stream = context.streams.applyingById(streamId);
   if (stream === undefined) return streamGone(streamId);
@@ -45,8 +52,17 @@ export function applyCloseEmptyShard(command: EmptyTopicCommand, context: ApplyC
   return { type: 'stream-updated', stream: viewOf(stream) };
 }
 
+export const deleteEmptyTopic: CommandDefinition<EmptyTopicCommand> = {
+  type: 31,
+  version: 1,
+  sinceFeatureLevel: fourthFeatureLevel,
+  encode: encodeEmptyTopic,
+  decode: (header) => decodeEmptyTopic('delete-empty-topic', header),
+  apply: applyDeleteEmptyTopic,
+};
+
 /** Deletes a topic of one shard. Any other is marked as DeleteTopic marks it, and its first shard is closed. */
-export function applyDeleteEmptyTopic(command: EmptyTopicCommand, context: ApplyContext): StreamsResult {
+function applyDeleteEmptyTopic(command: EmptyTopicCommand, context: ApplyContext): StreamsResult {
   const { streamId, revision, emptyMs } = command;
   const stream = context.streams.applyingById(streamId);
   if (stream === undefined) return streamGone(streamId);

@@ -1,7 +1,7 @@
 /** The commands of erasure. They change no batch: readers and the sealer go by the marks. */
-import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { isSystemStream } from '../../../lib/base/shards.js';
-import { refused, streamGone, type ApplyContext } from './apply-context.js';
+import { refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { EraseRecordsCommand, ForgetErasedCommand } from './commands.js';
 import { erasureLimits } from '../common/erasures.js';
 import type { RefusedResult, StreamsResult } from '../common/types.js';
@@ -11,28 +11,16 @@ import { erasureMarkKey, lastErasureKey } from '../format/keys.js';
 import { hasBytes } from '../state/marked-bytes.js';
 import type { StreamState } from '../state/stream-table.js';
 
-export const eraseRecordsType = 23;
-export const forgetErasedType = 24;
-export const erasureCommandVersion = 1;
+export const eraseRecords: CommandDefinition<EraseRecordsCommand> = {
+  type: 23,
+  version: 1,
+  sinceFeatureLevel: thirdFeatureLevel,
+  encode: (command) => [command.streamId, command.ranges],
+  decode: (header) => ({ type: 'erase-records', streamId: header.integer(), ranges: header.integers() }),
+  apply: applyEraseRecords,
+};
 
-export const encodeEraseRecords = (command: EraseRecordsCommand): readonly HeaderField[] => [
-  command.streamId,
-  command.ranges,
-];
-export const encodeForgetErased = (command: ForgetErasedCommand): readonly HeaderField[] => [
-  command.streamId,
-  command.lsn,
-];
-
-export function decodeEraseRecords(header: HeaderReader): EraseRecordsCommand {
-  return { type: 'erase-records', streamId: header.integer(), ranges: header.integers() };
-}
-
-export function decodeForgetErased(header: HeaderReader): ForgetErasedCommand {
-  return { type: 'forget-erased', streamId: header.integer(), lsn: header.integer() };
-}
-
-export function applyEraseRecords(command: EraseRecordsCommand, context: ApplyContext): StreamsResult {
+function applyEraseRecords(command: EraseRecordsCommand, context: ApplyContext): StreamsResult {
   const { lsn, streams, segments, transaction } = context;
   const stream = streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
@@ -88,8 +76,17 @@ function joined(ranges: readonly number[]): number[] {
   return apart;
 }
 
+export const forgetErased: CommandDefinition<ForgetErasedCommand> = {
+  type: 24,
+  version: 1,
+  sinceFeatureLevel: thirdFeatureLevel,
+  encode: (command) => [command.streamId, command.lsn],
+  decode: (header) => ({ type: 'forget-erased', streamId: header.integer(), lsn: header.integer() }),
+  apply: applyForgetErased,
+};
+
 /** Refuses to drop a mark whose records are still in the logical state, because the records would become readable again. */
-export function applyForgetErased({ streamId, lsn }: ForgetErasedCommand, context: ApplyContext): StreamsResult {
+function applyForgetErased({ streamId, lsn }: ForgetErasedCommand, context: ApplyContext): StreamsResult {
   const { streams, segments, transaction } = context;
   const stream = streams.applyingById(streamId);
   if (stream === undefined) return streamGone(streamId);

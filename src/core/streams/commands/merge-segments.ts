@@ -1,23 +1,25 @@
 /** Replaces neighbouring segments of a stream with one that holds the same batches. */
-import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { refused, streamGone, type ApplyContext } from './apply-context.js';
+import { fourthFeatureLevel } from '../../../lib/base/feature-level.js';
+import { refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { MergeSegmentsCommand } from './commands.js';
 import type { StreamsResult } from '../common/types.js';
 import { encodeSegmentValue } from '../format/segment-values.js';
 import { decodeSealSegment, endBegun } from './segment-commands.js';
 
-export const mergeSegmentsType = 26;
-export const mergeSegmentsVersion = 1;
+export const mergeSegments: CommandDefinition<MergeSegmentsCommand> = {
+  type: 26,
+  version: 1,
+  sinceFeatureLevel: fourthFeatureLevel,
+  encode: ({ segment, partIds }) => [encodeSegmentValue(segment), partIds],
+  decode: (header) => ({
+    type: 'merge-segments',
+    segment: decodeSealSegment(header).segment,
+    partIds: header.integers(),
+  }),
+  apply: applyMergeSegments,
+};
 
-export function encodeMergeSegments({ segment, partIds }: MergeSegmentsCommand): readonly HeaderField[] {
-  return [encodeSegmentValue(segment), partIds];
-}
-
-export function decodeMergeSegments(header: HeaderReader): MergeSegmentsCommand {
-  return { type: 'merge-segments', segment: decodeSealSegment(header).segment, partIds: header.integers() };
-}
-
-export function applyMergeSegments(command: MergeSegmentsCommand, context: ApplyContext): StreamsResult {
+function applyMergeSegments(command: MergeSegmentsCommand, context: ApplyContext): StreamsResult {
   const { lsn, streams, segments, transaction } = context;
   const segment = { ...command.segment, sealLsn: lsn };
   const stream = streams.applyingById(segment.streamId);

@@ -2,49 +2,53 @@
  * Puts deleted records back at their seqs: before a stream's first record, or in the place of lost ones. Only these commands
  * lower a first seq. The records come as a sealed segment, so no key of a deleted batch is written again.
  */
-import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { sixthFeatureLevel } from '../../../lib/base/feature-level.js';
+import type { HeaderReader } from '../../../lib/base/header-reader.js';
 import { lostPart } from '../common/recovery.js';
 import { appendTimeOf } from '../common/time-reset.js';
 import type { SealedSegment, StreamsResult } from '../common/types.js';
 import { encodeSegmentValue } from '../format/segment-values.js';
 import { viewOf, type StreamState } from '../state/stream-table.js';
-import { refused, streamGone, type ApplyContext } from './apply-context.js';
+import { refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { LowerFirstSeqCommand, RecoverSegmentCommand } from './commands.js';
 import { decodeSealSegment, endBegun, noteOtherRecords } from './segment-commands.js';
 
-export const recoverSegmentType = 36;
-export const lowerFirstSeqType = 37;
+export const lowerFirstSeq: CommandDefinition<LowerFirstSeqCommand> = {
+  type: 37,
+  version: 1,
+  sinceFeatureLevel: sixthFeatureLevel,
+  encode: ({ streamId, firstSeq, bytesBefore }) => [streamId, firstSeq, bytesBefore],
+  decode: decodeLowerFirstSeq,
+  apply: applyLowerFirstSeq,
+};
 
-export const encodeRecoverSegment = ({ segment }: RecoverSegmentCommand): readonly HeaderField[] => [
-  encodeSegmentValue(segment),
-];
-
-export function decodeRecoverSegment(header: HeaderReader): RecoverSegmentCommand {
-  return { type: 'recover-segment', segment: decodeSealSegment(header).segment };
-}
-
-export function encodeLowerFirstSeq({ streamId, firstSeq, bytesBefore }: LowerFirstSeqCommand): readonly HeaderField[] {
-  return [streamId, firstSeq, bytesBefore];
-}
-
-export function decodeLowerFirstSeq(header: HeaderReader): LowerFirstSeqCommand {
+function decodeLowerFirstSeq(header: HeaderReader): LowerFirstSeqCommand {
   const streamId = header.integer();
   return { type: 'lower-first-seq', streamId, firstSeq: header.integer(), bytesBefore: header.integer() };
 }
 
 /** Shows the deleted records that the stream's first segment still holds. */
-export function applyLowerFirstSeq(command: LowerFirstSeqCommand, context: ApplyContext): StreamsResult {
+function applyLowerFirstSeq(command: LowerFirstSeqCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   if (stream.erasures.marks.length > 0) return erasureUnderWay(stream);
   const frontSeq = context.segments.applying(stream.id).runs[0]?.fromSeq ?? stream.firstSeq;
   if (command.firstSeq < frontSeq || command.firstSeq >= stream.firstSeq) return misplaced(stream, command.firstSeq);
   noteOtherRecords(stream, context);
-  return lowerFirstSeq(stream, command, context);
+  return lowerTo(stream, command, context);
 }
 
+export const recoverSegment: CommandDefinition<RecoverSegmentCommand> = {
+  type: 36,
+  version: 1,
+  sinceFeatureLevel: sixthFeatureLevel,
+  encode: ({ segment }) => [encodeSegmentValue(segment)],
+  decode: (header) => ({ type: 'recover-segment', segment: decodeSealSegment(header).segment }),
+  apply: applyRecoverSegment,
+};
+
 /** A lost segment has no file to begin, and gets the entry's LSN as its id. */
-export function applyRecoverSegment(command: RecoverSegmentCommand, context: ApplyContext): StreamsResult {
+function applyRecoverSegment(command: RecoverSegmentCommand, context: ApplyContext): StreamsResult {
   const { lsn, streams, segments, transaction } = context;
   const segment = { ...command.segment, sealLsn: lsn, ...(command.segment.isLost && { id: lsn }) };
   const { id, streamId, fromSeq, toSeq, isLost } = segment;
@@ -62,7 +66,7 @@ export function applyRecoverSegment(command: RecoverSegmentCommand, context: App
     segments.prepend(segment, transaction);
     if (toSeq === stream.nextSeq && !isLost)
       stream.lastAppendMs = appendTimeOf(stream, toSeq - 1, segment.last.appendTimeMs);
-    return lowerFirstSeq(stream, { firstSeq: fromSeq, bytesBefore: segment.bytesBefore }, context);
+    return lowerTo(stream, { firstSeq: fromSeq, bytesBefore: segment.bytesBefore }, context);
   }
   segments.split(piecesOf(next, segment), transaction);
   segments.retire(streamId, stream.firstSeq);
@@ -81,7 +85,7 @@ function piecesOf(lost: SealedSegment, segment: SealedSegment): SealedSegment[] 
   ].filter((piece) => piece.fromSeq < piece.toSeq);
 }
 
-function lowerFirstSeq(
+function lowerTo(
   stream: StreamState,
   { firstSeq, bytesBefore }: Pick<LowerFirstSeqCommand, 'firstSeq' | 'bytesBefore'>,
   { streams, transaction, clearing }: ApplyContext,

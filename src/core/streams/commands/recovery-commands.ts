@@ -3,6 +3,7 @@
  * its records, from the newest to the oldest (recover-segment.ts).
  */
 import { InvariantViolation } from '../../../lib/base/assert.js';
+import { sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { noErasures } from '../common/erasures.js';
 import { isRecovering } from '../common/recovery.js';
@@ -11,23 +12,28 @@ import { decodeProducerValue, decodeStreamValue, encodeStreamValue } from '../fo
 import { inStream, keyProducerId, Keyspace, timeResetsKey } from '../format/keys.js';
 import { encodeTimeResetsValue } from '../format/time-values.js';
 import { viewOf, type StreamState } from '../state/stream-table.js';
-import { refused, streamGone, type ApplyContext } from './apply-context.js';
+import { refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import { beginEpoch } from './begin-epochs.js';
 import type { RecoverProducersCommand, RecoverStreamCommand } from './commands.js';
 import { refusedByStreamLimit } from './create-stream.js';
 import { removeStream } from './delete-stream.js';
 import { refusedByKeepAll } from './keep-all.js';
 
-export const recoverStreamType = 34;
-export const recoverProducersType = 35;
-export const recoveryCommandVersion = 1;
+export const recoverStream: CommandDefinition<RecoverStreamCommand> = {
+  type: 34,
+  version: 1,
+  sinceFeatureLevel: sixthFeatureLevel,
+  encode: encodeRecoverStream,
+  decode: decodeRecoverStream,
+  apply: applyRecoverStream,
+};
 
-export function encodeRecoverStream(command: RecoverStreamCommand): readonly HeaderField[] {
+function encodeRecoverStream(command: RecoverStreamCommand): readonly HeaderField[] {
   const resets = command.timeResets.map(({ belowSeq, timeMs }) => [belowSeq, timeMs]);
   return [encodeStreamValue(command.stream), resets, command.manifest, command.salt, command.streamsMax];
 }
 
-export function decodeRecoverStream(header: HeaderReader): RecoverStreamCommand {
+function decodeRecoverStream(header: HeaderReader): RecoverStreamCommand {
   const bytes = header.bytes();
   try {
     return {
@@ -44,7 +50,7 @@ export function decodeRecoverStream(header: HeaderReader): RecoverStreamCommand 
 }
 
 /** A stream that never had a record gives up its name, and its place in its topic. Any other is returned as it is. */
-export function applyRecoverStream(command: RecoverStreamCommand, context: ApplyContext): StreamsResult {
+function applyRecoverStream(command: RecoverStreamCommand, context: ApplyContext): StreamsResult {
   const { lsn, timeMs, streams, transaction, clearing } = context;
   const { stream: old, timeResets, manifest, salt } = command;
   const existing = streams.applyingByName(old.name);
@@ -73,21 +79,22 @@ export function applyRecoverStream(command: RecoverStreamCommand, context: Apply
   return { type: 'stream-created', stream: viewOf(state), created: true };
 }
 
-export function encodeRecoverProducers({ streamId, entries, isLast }: RecoverProducersCommand): readonly HeaderField[] {
-  return [streamId, entries.map(({ key, value }) => [key, value]), isLast];
-}
-
-export function decodeRecoverProducers(header: HeaderReader): RecoverProducersCommand {
-  return {
+export const recoverProducers: CommandDefinition<RecoverProducersCommand> = {
+  type: 35,
+  version: 1,
+  sinceFeatureLevel: sixthFeatureLevel,
+  encode: ({ streamId, entries, isLast }) => [streamId, entries.map(({ key, value }) => [key, value]), isLast],
+  decode: (header) => ({
     type: 'recover-producers',
     streamId: header.integer(),
     entries: header.list((entry) => ({ key: entry.bytes(), value: entry.bytes() })),
     isLast: header.boolean(),
-  };
-}
+  }),
+  apply: applyRecoverProducers,
+};
 
 /** A producer keeps its LSN, by which the recovered batches name it. Repeating the command changes nothing. */
-export function applyRecoverProducers(command: RecoverProducersCommand, context: ApplyContext): StreamsResult {
+function applyRecoverProducers(command: RecoverProducersCommand, context: ApplyContext): StreamsResult {
   const { streams, producers, transaction } = context;
   const stream = streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);

@@ -1,24 +1,22 @@
-import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { streamGone, type ApplyContext } from './apply-context.js';
+import { secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import { streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { ResetTimeCommand } from './commands.js';
 import { encodeTimeResetsValue } from '../format/time-values.js';
 import { timeResetsKey } from '../format/keys.js';
 import { viewOf } from '../state/stream-table.js';
 import type { StreamsResult } from '../common/types.js';
 
-export const resetTimeType = 8;
-export const resetTimeVersion = 1;
-
-export function encodeResetTime(command: ResetTimeCommand): readonly HeaderField[] {
-  return [command.streamId, command.callerTimeMs];
-}
-
-export function decodeResetTime(header: HeaderReader): ResetTimeCommand {
-  return { type: 'reset-time', streamId: header.integer(), callerTimeMs: header.integer() };
-}
+export const resetTime: CommandDefinition<ResetTimeCommand> = {
+  type: 8,
+  version: 1,
+  sinceFeatureLevel: secondFeatureLevel,
+  encode: (command) => [command.streamId, command.callerTimeMs],
+  decode: (header) => ({ type: 'reset-time', streamId: header.integer(), callerTimeMs: header.integer() }),
+  apply: applyResetTime,
+};
 
 /** The work is constant, however many records the stream has. */
-export function applyResetTime(command: ResetTimeCommand, context: ApplyContext): StreamsResult {
+function applyResetTime(command: ResetTimeCommand, context: ApplyContext): StreamsResult {
   const { streams, transaction } = context;
   const stream = streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);

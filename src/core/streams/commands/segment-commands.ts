@@ -1,7 +1,8 @@
 /** The commands of sealing. They touch no file: the state has only the names and the descriptors of segments. */
 import { InvariantViolation } from '../../../lib/base/assert.js';
-import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { refused, streamGone, type ApplyContext } from './apply-context.js';
+import { fourthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
+import type { HeaderReader } from '../../../lib/base/header-reader.js';
+import { refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { AbortSegmentsCommand, BeginSegmentCommand, LoseSegmentCommand, SealSegmentCommand } from './commands.js';
 import { someId } from '../common/segment-summary.js';
 import type { SealedSegment, StreamsResult } from '../common/types.js';
@@ -10,25 +11,14 @@ import { batchKey, begunSegmentKey, lastErasureKey } from '../format/keys.js';
 import { decodeSegmentValue, encodeSegmentValue } from '../format/segment-values.js';
 import type { StreamState } from '../state/stream-table.js';
 
-export const beginSegmentType = 20;
-export const sealSegmentType = 21;
-export const abortSegmentsType = 22;
-export const loseSegmentType = 25;
-export const segmentCommandVersion = 1;
-
-export const encodeBeginSegment = (command: BeginSegmentCommand): readonly HeaderField[] => [command.streamId];
-export const encodeSealSegment = ({ segment }: SealSegmentCommand): readonly HeaderField[] => [
-  encodeSegmentValue(segment),
-];
-export const encodeAbortSegments = (command: AbortSegmentsCommand): readonly HeaderField[] => [command.ids];
-export const encodeLoseSegment = (command: LoseSegmentCommand): readonly HeaderField[] => [
-  command.streamId,
-  command.id,
-];
-
-export function decodeBeginSegment(header: HeaderReader): BeginSegmentCommand {
-  return { type: 'begin-segment', streamId: header.integer() };
-}
+export const sealSegment: CommandDefinition<SealSegmentCommand> = {
+  type: 21,
+  version: 1,
+  sinceFeatureLevel: thirdFeatureLevel,
+  encode: ({ segment }) => [encodeSegmentValue(segment)],
+  decode: decodeSealSegment,
+  apply: applySealSegment,
+};
 
 export function decodeSealSegment(header: HeaderReader): SealSegmentCommand {
   const bytes = header.bytes();
@@ -39,15 +29,16 @@ export function decodeSealSegment(header: HeaderReader): SealSegmentCommand {
   }
 }
 
-export function decodeAbortSegments(header: HeaderReader): AbortSegmentsCommand {
-  return { type: 'abort-segments', ids: header.integers() };
-}
+export const beginSegment: CommandDefinition<BeginSegmentCommand> = {
+  type: 20,
+  version: 1,
+  sinceFeatureLevel: thirdFeatureLevel,
+  encode: (command) => [command.streamId],
+  decode: (header) => ({ type: 'begin-segment', streamId: header.integer() }),
+  apply: applyBeginSegment,
+};
 
-export function decodeLoseSegment(header: HeaderReader): LoseSegmentCommand {
-  return { type: 'lose-segment', streamId: header.integer(), id: header.integer() };
-}
-
-export function applyBeginSegment({ streamId }: BeginSegmentCommand, context: ApplyContext): StreamsResult {
+function applyBeginSegment({ streamId }: BeginSegmentCommand, context: ApplyContext): StreamsResult {
   const { lsn, streams, segments, transaction } = context;
   if (streams.applyingById(streamId) === undefined) return streamGone(streamId);
   transaction.putIndex(begunSegmentKey(lsn), encodeNumberValue(streamId));
@@ -56,7 +47,7 @@ export function applyBeginSegment({ streamId }: BeginSegmentCommand, context: Ap
 }
 
 /** Takes the segment's batches out of the state. Each replica deletes its own later, once it has the file. */
-export function applySealSegment(command: SealSegmentCommand, context: ApplyContext): StreamsResult {
+function applySealSegment(command: SealSegmentCommand, context: ApplyContext): StreamsResult {
   const { lsn, streams, segments, transaction, clearing } = context;
   const segment = { ...command.segment, sealLsn: lsn };
   const stream = streams.applyingById(segment.streamId);
@@ -105,7 +96,16 @@ function misfitOf(segment: SealedSegment, stream: StreamState, context: ApplyCon
   return isSame ? undefined : `the stream has another batch at seq ${lastSeq}`;
 }
 
-export function applyAbortSegments({ ids }: AbortSegmentsCommand, context: ApplyContext): StreamsResult {
+export const abortSegments: CommandDefinition<AbortSegmentsCommand> = {
+  type: 22,
+  version: 1,
+  sinceFeatureLevel: thirdFeatureLevel,
+  encode: (command) => [command.ids],
+  decode: (header) => ({ type: 'abort-segments', ids: header.integers() }),
+  apply: applyAbortSegments,
+};
+
+function applyAbortSegments({ ids }: AbortSegmentsCommand, context: ApplyContext): StreamsResult {
   for (const id of ids) if (context.segments.isBegun(id)) endBegun(id, context);
   return { type: 'segments-aborted' };
 }
@@ -115,7 +115,16 @@ export function endBegun(id: number, { segments, transaction }: ApplyContext): v
   segments.setBegun(id, false);
 }
 
-export function applyLoseSegment({ streamId, id }: LoseSegmentCommand, context: ApplyContext): StreamsResult {
+export const loseSegment: CommandDefinition<LoseSegmentCommand> = {
+  type: 25,
+  version: 1,
+  sinceFeatureLevel: fourthFeatureLevel,
+  encode: (command) => [command.streamId, command.id],
+  decode: (header) => ({ type: 'lose-segment', streamId: header.integer(), id: header.integer() }),
+  apply: applyLoseSegment,
+};
+
+function applyLoseSegment({ streamId, id }: LoseSegmentCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(streamId);
   if (stream === undefined) return streamGone(streamId);
   if (loseSegments(stream, new Set([id]), context)) return { type: 'segment-lost' };

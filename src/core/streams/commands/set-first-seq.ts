@@ -1,5 +1,5 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { epochMismatch, refused, streamGone, type ApplyContext } from './apply-context.js';
+import { epochMismatch, refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { SetFirstSeqCommand } from './commands.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { decodeBatchValue } from '../format/index-values.js';
@@ -8,17 +8,23 @@ import { topicProtected } from './protection.js';
 import type { StreamState } from '../state/stream-table.js';
 import type { StreamsResult } from '../common/types.js';
 
-export const setFirstSeqType = 5;
-export const setFirstSeqVersion = 1;
+export const setFirstSeq: CommandDefinition<SetFirstSeqCommand> = {
+  type: 5,
+  version: 1,
+  sinceFeatureLevel: 1,
+  encode: encodeSetFirstSeq,
+  decode: decodeSetFirstSeq,
+  apply: applySetFirstSeq,
+};
 
-export function encodeSetFirstSeq(command: SetFirstSeqCommand): readonly HeaderField[] {
+function encodeSetFirstSeq(command: SetFirstSeqCommand): readonly HeaderField[] {
   const { streamId, firstSeq, bytesBefore, unlessProtected = false, expectedEpoch } = command;
   if (expectedEpoch !== undefined) return [streamId, firstSeq, bytesBefore ?? null, unlessProtected, expectedEpoch];
   if (unlessProtected) return [streamId, firstSeq, bytesBefore ?? null, true];
   return bytesBefore === undefined ? [streamId, firstSeq] : [streamId, firstSeq, bytesBefore];
 }
 
-export function decodeSetFirstSeq(header: HeaderReader): SetFirstSeqCommand {
+function decodeSetFirstSeq(header: HeaderReader): SetFirstSeqCommand {
   const command = { type: 'set-first-seq', streamId: header.integer(), firstSeq: header.integer() } as const;
   if (header.isAtEnd) return command;
   const bytesBefore = header.optionalInteger();
@@ -27,7 +33,7 @@ export function decodeSetFirstSeq(header: HeaderReader): SetFirstSeqCommand {
 }
 
 /** The first seq never decreases: a value at or below the current one changes nothing and returns the current one. */
-export function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyContext): StreamsResult {
+function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyContext): StreamsResult {
   const { streams, transaction } = context;
   const stream = streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);

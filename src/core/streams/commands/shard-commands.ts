@@ -2,9 +2,10 @@
  * The commands for the streams of a topic with several shards. Each is conditional on the state that its proposer saw,
  * so a late command changes nothing. api/topics decides which commands are sent, and in which order.
  */
+import { fifthFeatureLevel, secondFeatureLevel, sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
-import { overtaken, streamGone, type ApplyContext } from './apply-context.js';
+import { overtaken, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type {
   CreateShardCommand,
   DeleteShardCommand,
@@ -19,13 +20,6 @@ import { refusedByProtection } from './protection.js';
 import { changedConfig } from './stream-config.js';
 import { viewOf } from '../state/stream-table.js';
 import type { Sharding, StreamsResult } from '../common/types.js';
-
-export const createShardType = 16;
-export const updateShardType = 17;
-export const deleteShardType = 18;
-export const growTopicType = 32;
-export const markKeyedType = 38;
-export const shardCommandVersion = 1;
 
 function encodeSharding({
   topicId,
@@ -47,43 +41,45 @@ function decodeSharding(header: HeaderReader): Sharding {
   };
 }
 
-export function encodeCreateShard(command: CreateShardCommand): readonly HeaderField[] {
-  return [...encodeCreateStream(command), ...encodeSharding(command.sharding)];
-}
-
-export function decodeCreateShard(header: HeaderReader): CreateShardCommand {
-  return { ...decodeCreateStream(header), type: 'create-shard', sharding: decodeSharding(header) };
-}
+export const createShard: CommandDefinition<CreateShardCommand> = {
+  type: 16,
+  version: 1,
+  sinceFeatureLevel: secondFeatureLevel,
+  encode: (command) => [...encodeCreateStream(command), ...encodeSharding(command.sharding)],
+  decode: (header) => ({ ...decodeCreateStream(header), type: 'create-shard', sharding: decodeSharding(header) }),
+  apply: applyCreateShard,
+};
 
 /** If a stream of this name exists, returns it, whichever topic it belongs to. */
-export function applyCreateShard(command: CreateShardCommand, context: ApplyContext): StreamsResult {
+function applyCreateShard(command: CreateShardCommand, context: ApplyContext): StreamsResult {
   const existing = context.streams.applyingByName(command.name);
   if (existing !== undefined) return keepExisting(existing, command, context);
   return addStream(command, command.sharding, context);
 }
 
-export function encodeUpdateShard(command: UpdateShardCommand): readonly HeaderField[] {
-  return [
+export const updateShard: CommandDefinition<UpdateShardCommand> = {
+  type: 17,
+  version: 1,
+  sinceFeatureLevel: secondFeatureLevel,
+  encode: (command) => [
     command.streamId,
     command.expectedRevision,
     command.retentionAgeMs ?? null,
     command.retentionBytes ?? null,
     ...encodeSharding(command.sharding),
-  ];
-}
-
-export function decodeUpdateShard(header: HeaderReader): UpdateShardCommand {
-  return {
+  ],
+  decode: (header) => ({
     type: 'update-shard',
     streamId: header.integer(),
     expectedRevision: header.integer(),
     retentionAgeMs: header.optionalInteger(),
     retentionBytes: header.optionalInteger(),
     sharding: decodeSharding(header),
-  };
-}
+  }),
+  apply: applyUpdateShard,
+};
 
-export function applyUpdateShard(command: UpdateShardCommand, context: ApplyContext): StreamsResult {
+function applyUpdateShard(command: UpdateShardCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) return overtaken(stream.name);
@@ -101,18 +97,23 @@ export function applyUpdateShard(command: UpdateShardCommand, context: ApplyCont
   return { type: 'stream-updated', stream: viewOf(stream) };
 }
 
-export function encodeGrowTopic(command: GrowTopicCommand): readonly HeaderField[] {
-  return [command.streamId, command.expectedRevision, ...encodeSharding(command.sharding)];
-}
+export const growTopic: CommandDefinition<GrowTopicCommand> = {
+  type: 32,
+  version: 1,
+  sinceFeatureLevel: fifthFeatureLevel,
+  encode: (command) => [command.streamId, command.expectedRevision, ...encodeSharding(command.sharding)],
+  decode: decodeGrowTopic,
+  apply: applyGrowTopic,
+};
 
-export function decodeGrowTopic(header: HeaderReader): GrowTopicCommand {
+function decodeGrowTopic(header: HeaderReader): GrowTopicCommand {
   const streamId = header.integer();
   const expectedRevision = header.integer();
   return { type: 'grow-topic', streamId, expectedRevision, sharding: decodeSharding(header) };
 }
 
 /** A keyed append or a change by hand that comes before the command defeats it, whatever its proposer has seen. */
-export function applyGrowTopic(command: GrowTopicCommand, context: ApplyContext): StreamsResult {
+function applyGrowTopic(command: GrowTopicCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   if (stream.isKeyed || !stream.isAutomatic) return overtaken(stream.name);
@@ -122,11 +123,16 @@ export function applyGrowTopic(command: GrowTopicCommand, context: ApplyContext)
   return { type: 'stream-updated', stream: viewOf(stream) };
 }
 
-export function decodeMarkKeyed(header: HeaderReader): MarkKeyedCommand {
-  return { type: 'mark-keyed', streamId: header.integer() };
-}
+export const markKeyed: CommandDefinition<MarkKeyedCommand> = {
+  type: 38,
+  version: 1,
+  sinceFeatureLevel: sixthFeatureLevel,
+  encode: (command) => [command.streamId],
+  decode: (header) => ({ type: 'mark-keyed', streamId: header.integer() }),
+  apply: applyMarkKeyed,
+};
 
-export function applyMarkKeyed(command: MarkKeyedCommand, context: ApplyContext): StreamsResult {
+function applyMarkKeyed(command: MarkKeyedCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   stream.isKeyed = true;
@@ -134,16 +140,17 @@ export function applyMarkKeyed(command: MarkKeyedCommand, context: ApplyContext)
   return { type: 'stream-updated', stream: viewOf(stream) };
 }
 
-export function encodeDeleteShard(command: DeleteShardCommand): readonly HeaderField[] {
-  return [command.streamId];
-}
-
-export function decodeDeleteShard(header: HeaderReader): DeleteShardCommand {
-  return { type: 'delete-shard', streamId: header.integer() };
-}
+export const deleteShard: CommandDefinition<DeleteShardCommand> = {
+  type: 18,
+  version: 1,
+  sinceFeatureLevel: secondFeatureLevel,
+  encode: (command) => [command.streamId],
+  decode: (header) => ({ type: 'delete-shard', streamId: header.integer() }),
+  apply: applyDeleteShard,
+};
 
 /** The protection does not count here: the topic's deletion was accepted, or the shard belongs to no topic that could lift it. */
-export function applyDeleteShard(command: DeleteShardCommand, context: ApplyContext): StreamsResult {
+function applyDeleteShard(command: DeleteShardCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   return stream === undefined ? streamGone(command.streamId) : removeStream(stream, context);
 }

@@ -1,6 +1,13 @@
-import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import type { HeaderField } from '../../../lib/base/header-reader.js';
 import type { StreamsResult } from '../common/types.js';
-import { producerLimitReached, streamGone, unmetCondition, type ApplyContext } from './apply-context.js';
+import {
+  producerLimitReached,
+  streamGone,
+  unmetCondition,
+  type ApplyContext,
+  type CommandDefinition,
+} from './apply-context.js';
 import {
   changeCheckpoint,
   decodeCheckpointChange,
@@ -11,10 +18,24 @@ import {
 import type { UpdateProducerCommand } from './commands.js';
 import { fencedOrGap } from './judge-producer.js';
 
-export const updateProducerType = 19;
-export const updateProducerVersion = 1;
+export const updateProducer: CommandDefinition<UpdateProducerCommand> = {
+  type: 19,
+  version: 1,
+  sinceFeatureLevel: secondFeatureLevel,
+  encode: encodeUpdateProducer,
+  decode: (header) => ({
+    type: 'update-producer',
+    streamId: header.integer(),
+    producersMax: header.integer(),
+    fencingToken: header.optionalText(),
+    expectedEpoch: header.optionalInteger(),
+    producer: { id: header.text(), epoch: header.integer(), firstRecordNumber: header.integer() },
+    checkpoint: decodeCheckpointChange(header),
+  }),
+  apply: applyUpdateProducer,
+};
 
-export function encodeUpdateProducer(command: UpdateProducerCommand): readonly HeaderField[] {
+function encodeUpdateProducer(command: UpdateProducerCommand): readonly HeaderField[] {
   const { producer } = command;
   return [
     command.streamId,
@@ -28,23 +49,11 @@ export function encodeUpdateProducer(command: UpdateProducerCommand): readonly H
   ];
 }
 
-export function decodeUpdateProducer(header: HeaderReader): UpdateProducerCommand {
-  return {
-    type: 'update-producer',
-    streamId: header.integer(),
-    producersMax: header.integer(),
-    fencingToken: header.optionalText(),
-    expectedEpoch: header.optionalInteger(),
-    producer: { id: header.text(), epoch: header.integer(), firstRecordNumber: header.integer() },
-    checkpoint: decodeCheckpointChange(header),
-  };
-}
-
 /**
  * Checks in the same order as an append. A checkpoint change is rejected until the records before it are stored,
  * because its entries may refer to them.
  */
-export function applyUpdateProducer(command: UpdateProducerCommand, context: ApplyContext): StreamsResult {
+function applyUpdateProducer(command: UpdateProducerCommand, context: ApplyContext): StreamsResult {
   const { lsn, timeMs, transaction, streams, producers } = context;
   const { producer: position, checkpoint: change } = command;
   const stream = streams.applyingById(command.streamId);

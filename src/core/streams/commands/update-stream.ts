@@ -1,6 +1,13 @@
-import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
-import { fencingMismatch, isShard, overtaken, shardClosed, streamGone, type ApplyContext } from './apply-context.js';
+import {
+  fencingMismatch,
+  isShard,
+  overtaken,
+  shardClosed,
+  streamGone,
+  type ApplyContext,
+  type CommandDefinition,
+} from './apply-context.js';
 import type { UpdateStreamCommand } from './commands.js';
 import { refusedByKeepAll } from './keep-all.js';
 import { refusedByProtection } from './protection.js';
@@ -8,31 +15,29 @@ import { changedConfig } from './stream-config.js';
 import { viewOf } from '../state/stream-table.js';
 import type { StreamsResult } from '../common/types.js';
 
-export const updateStreamType = 2;
-export const updateStreamVersion = 1;
-
-export function encodeUpdateStream(command: UpdateStreamCommand): readonly HeaderField[] {
-  return [
+export const updateStream: CommandDefinition<UpdateStreamCommand> = {
+  type: 2,
+  version: 1,
+  sinceFeatureLevel: 1,
+  encode: (command) => [
     command.streamId,
     command.retentionAgeMs ?? null,
     command.retentionBytes ?? null,
     command.fencingToken ?? null,
     command.expectedFencingToken ?? null,
-  ];
-}
-
-export function decodeUpdateStream(header: HeaderReader): UpdateStreamCommand {
-  return {
+  ],
+  decode: (header) => ({
     type: 'update-stream',
     streamId: header.integer(),
     retentionAgeMs: header.optionalInteger(),
     retentionBytes: header.optionalInteger(),
     fencingToken: header.optionalText(),
     expectedFencingToken: header.optionalText(),
-  };
-}
+  }),
+  apply: applyUpdateStream,
+};
 
-export function applyUpdateStream(command: UpdateStreamCommand, context: ApplyContext): StreamsResult {
+function applyUpdateStream(command: UpdateStreamCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   if (command.expectedFencingToken !== undefined && command.expectedFencingToken !== stream.fencingToken) {

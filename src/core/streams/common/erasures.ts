@@ -2,6 +2,7 @@
  * A mark hides records at once, long before their bytes are gone. It stays until no replica has those bytes in any file, so every batch
  * that is read must go through `erasedIn`.
  */
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 
 export interface ErasureMark {
   /** The LSN of the entry that made the mark. A segment with a higher id has its records erased already. */
@@ -24,14 +25,7 @@ export const erasureLimits = { rangesMax: 500, marksMax: 4096 } as const;
 
 /** Returns the index of the first number of the first pair that ends above `seq`. */
 function pairAbove(ranges: readonly number[], seq: number): number {
-  let low = 0;
-  let high = ranges.length / 2;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((ranges[2 * middle + 1] as number) > seq) high = middle;
-    else low = middle + 1;
-  }
-  return 2 * low;
+  return 2 * firstIndexWhere(ranges.length / 2, (pair) => (ranges[2 * pair + 1] as number) > seq);
 }
 
 /** Returns the lowest seq at or above `seq` that the mark covers; Infinity if there is none. */

@@ -15,7 +15,6 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
-import { decodeBase64url, encodeBase64url } from './base64url.js';
 import { encodeUtf8, readUint32, readUint64, writeUint32, writeUint64 } from '../../../lib/base/bytes.js';
 import { forkSeqOf } from '../common/fork.js';
 import { boundOrStamp } from './stamp.js';
@@ -131,4 +130,36 @@ function invalid(why: string): LogboomError {
 
 function directionOf(byte: number | undefined): Direction | undefined {
   return byte === 0 ? 'forward' : byte === 1 ? 'backward' : undefined;
+}
+
+/** Base64url (RFC 4648, section 5) without padding. Lengths are multiples of three, so each value has one encoding. */
+const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
+const values = new Map([...alphabet].map((letter, value) => [letter, value]));
+
+function encodeBase64url(bytes: Uint8Array): string {
+  let text = '';
+  for (let at = 0; at < bytes.length; at += 3) {
+    const group = ((bytes[at] ?? 0) << 16) | ((bytes[at + 1] ?? 0) << 8) | (bytes[at + 2] ?? 0);
+    for (let shift = 18; shift >= 0; shift -= 6) text += alphabet[(group >>> shift) & 63];
+  }
+  return text;
+}
+
+/** Returns undefined when the text is not the encoding of `length` bytes. */
+function decodeBase64url(text: string, length: number): Uint8Array | undefined {
+  if (text.length !== (length / 3) * 4) return undefined;
+  const bytes = new Uint8Array(length);
+  for (let at = 0; at < text.length; at += 4) {
+    let group = 0;
+    for (let offset = 0; offset < 4; offset++) {
+      const value = values.get(text[at + offset] ?? '');
+      if (value === undefined) return undefined;
+      group = (group << 6) | value;
+    }
+    const target = (at / 4) * 3;
+    bytes[target] = group >>> 16;
+    bytes[target + 1] = group >>> 8;
+    bytes[target + 2] = group;
+  }
+  return bytes;
 }

@@ -1,30 +1,9 @@
 /** Every metric of the links between nodes; docs/reference/metrics.md is made from the names and help texts. */
-import {
-  latencyBoundsSeconds,
-  type Counter,
-  type Gauge,
-  type Histogram,
-  type Metrics,
-} from '../../../lib/base/ports/metrics.js';
+import { latencyBoundsSeconds, type Metrics } from '../../../lib/base/ports/metrics.js';
 
-export interface LinkMetrics {
-  readonly sentMessages: Counter;
-  readonly sentBytes: Counter;
-  readonly sentFrames: Counter;
-  readonly receivedMessages: Counter;
-  readonly receivedBytes: Counter;
-  readonly droppedMessages: Counter;
-  readonly connected: Gauge;
-  readonly queueBytes: Gauge;
-  readonly ended: Counter;
-  readonly refused: Counter;
-  readonly roundTripSeconds: Histogram;
-  readonly calls: Counter;
-  readonly callSeconds: Histogram;
-  readonly served: Counter;
-}
+export type LinkMetrics = Readonly<ReturnType<typeof linkMetrics>>;
 
-export function linkMetrics(metrics: Metrics): LinkMetrics {
+export function linkMetrics(metrics: Metrics) {
   return {
     sentMessages: metrics.counter('logboom_link_sent_messages_total', 'Raft messages sent, by peer.'),
     sentBytes: metrics.counter('logboom_link_sent_bytes_total', 'Bytes of Raft message frames sent, by peer.'),

@@ -101,11 +101,6 @@ export interface PeerCallOptions {
   readonly isBackground?: boolean;
 }
 
-export interface LinkFailure {
-  readonly error: LogboomError;
-  readonly atUnixMs: number;
-}
-
 export interface PeerStatus {
   readonly nodeId: NodeId;
   readonly address: NodeAddress;
@@ -114,9 +109,9 @@ export interface PeerStatus {
   /** The peer's handshake; undefined unless connected. */
   readonly hello: MemberHello | undefined;
   /** Why the last connection, or the last attempt at one, ended. */
-  readonly lastFailure: LinkFailure | undefined;
+  readonly lastFailure: LogboomError | undefined;
   /** The last rejection of this node by the peer, or of the peer by this node. */
-  readonly lastRefusal: LinkFailure | undefined;
+  readonly lastRefusal: LogboomError | undefined;
   readonly queueMessages: number;
   readonly queueBytes: number;
   readonly callsInFlight: number;

@@ -10,8 +10,7 @@ import { isPartOfJoin, isRefusal, nodeUnreachable } from '../common/failures.js'
 import type { MemberHello } from '../common/identity.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { OutgoingQueue } from '../common/outgoing-queue.js';
-import type { PeerCallOptions, LinkFailure, LinkParts, NodeAddress, PeerStatus } from '../common/types.js';
-import { CallBudget } from './call-budget.js';
+import type { PeerCallOptions, LinkParts, NodeAddress, PeerStatus } from '../common/types.js';
 import { callOnce, type OutgoingCall } from './outgoing-call.js';
 import { PeerConnections } from './peer-connections.js';
 import { formatNodeAddress } from './sessions.js';
@@ -42,8 +41,8 @@ export class PeerLink {
   #failedAttempts = 0;
   #openedMs = 0;
   #hello: MemberHello | undefined;
-  #lastFailure: LinkFailure | undefined;
-  #lastRefusal: LinkFailure | undefined;
+  #lastFailure: LogboomError | undefined;
+  #lastRefusal: LogboomError | undefined;
   #roundTripMs: number | undefined;
   #sentMessages = 0;
   #sentBytes = 0;
@@ -233,8 +232,8 @@ export class PeerLink {
     this.#state = 'waiting';
     this.#isPaused = delayMs !== undefined;
     this.#failedAttempts += 1;
-    this.#lastFailure = { error, atUnixMs: clock.wallMs() };
-    if (isRefusal(error)) this.#lastRefusal = this.#lastFailure;
+    this.#lastFailure = error;
+    if (isRefusal(error)) this.#lastRefusal = error;
     metrics.ended.add(1, { ...this.#labels, reason: error.reason });
     this.#log(error, wasConnected);
     const limits = { minMs: options.backoffMinMs, maxMs: options.backoffMaxMs };
@@ -290,8 +289,8 @@ export class PeerLink {
   #notConnected(): LogboomError {
     if (this.#state === 'stopped')
       return new LogboomError('SHUTTING_DOWN', `the connection to node ${this.nodeId} is closed`);
-    const detail = this.#lastFailure?.error.message ?? 'not connected yet';
-    return nodeUnreachable(`no connection to node ${this.nodeId}: ${detail}`, 'not-sent', this.#lastFailure?.error);
+    const detail = this.#lastFailure?.message ?? 'not connected yet';
+    return nodeUnreachable(`no connection to node ${this.nodeId}: ${detail}`, 'not-sent', this.#lastFailure);
   }
 
   #connected(method: string, { timeoutMs, signal }: PeerCallOptions): Promise<void> {
@@ -324,5 +323,43 @@ export class PeerLink {
   #countCall(method: string, failure: unknown): void {
     const reason = failure === undefined ? 'OK' : isLogboomError(failure) ? failure.reason : 'INTERNAL';
     this.#parts.metrics.calls.add(1, { method, reason });
+  }
+}
+
+/** Limits the calls in flight to one peer, in number and in request bytes. */
+export class CallBudget {
+  readonly #limits: { readonly callsMax: number; readonly callBytesMax: number };
+  #calls = 0;
+  #bytes = 0;
+
+  constructor(limits: { readonly callsMax: number; readonly callBytesMax: number }) {
+    this.#limits = limits;
+  }
+
+  get calls(): number {
+    return this.#calls;
+  }
+
+  /**
+   * Returns a release function. Call it exactly once, when the call has ended.
+   *
+   * @throws LogboomError QUEUE_FULL
+   */
+  enter(nodeId: NodeId, requestBytes: number): () => void {
+    const { callsMax, callBytesMax } = this.#limits;
+    const tooManyBytes = this.#bytes > 0 && this.#bytes + requestBytes > callBytesMax;
+    if (this.#calls >= callsMax || tooManyBytes) {
+      throw new LogboomError(
+        'QUEUE_FULL',
+        `${this.#calls} calls with ${this.#bytes} bytes are in flight to node ${nodeId}; retry later`,
+        { facts: { node: nodeId, calls: this.#calls, bytes: this.#bytes, callsMax, callBytesMax }, retryAfterMs: 50 },
+      );
+    }
+    this.#calls += 1;
+    this.#bytes += requestBytes;
+    return () => {
+      this.#calls -= 1;
+      this.#bytes -= requestBytes;
+    };
   }
 }

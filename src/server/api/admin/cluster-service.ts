@@ -8,7 +8,7 @@ import { checkpointLimitsOf, clockToleranceMs, readLimits, type StreamsLimits } 
 import { formatStateHash } from '../../../core/state-store/index.js';
 import type { ShareProblem } from '../../../core/retention/disk-share.js';
 import { shareCause } from '../diagnosis/disk-findings.js';
-import { totalLag } from '../diagnosis/lag.js';
+import { totalLag } from '../diagnosis/replica-findings.js';
 import { leaderOf } from '../diagnosis/reports.js';
 import { rollbackCause } from '../diagnosis/rollback-findings.js';
 import type { AppendRates, RollbackStatus } from '../../cluster/for-admin.js';
@@ -18,7 +18,7 @@ import type { WalStats } from '../../../core/wal/index.js';
 import type { Configuration } from '../../config/index.js';
 import { metadataPartition } from '../../cluster/index.js';
 import type { Leaders, NodeIdentity, Partitions, ShownReplica, StreamsReplica } from '../../cluster/index.js';
-import { encodeClusterDescription } from '../wire/cold-responses.js';
+import { encodeClusterDescription } from '../wire/cold-messages.js';
 import type { NodeView } from '../../../core/metadata/index.js';
 import type { ClusterNodes, NodeResponse } from './cluster-nodes.js';
 import { sealingMessage } from './sealing-message.js';

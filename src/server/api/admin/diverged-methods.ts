@@ -18,7 +18,7 @@ import { isErasedRecord } from '../../../lib/records/erased.js';
 import type { NodeManager, Partitions } from '../../cluster/index.js';
 import { batchAtOrAfter, firstLacking, type MembershipAdmin } from '../../cluster/for-admin.js';
 import type { CallContext } from '../common/context.js';
-import type { StreamCalls } from '../topic-reads/stream-calls.js';
+import type { StreamCalls } from '../topic-reads/shard-calls.js';
 import { encodeReadResponse } from '../wire/responses.js';
 
 export interface DivergedParts {

@@ -11,8 +11,7 @@ import type {
 import type { ListSourcesResponse, Source } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { methods } from '../../../lib/proto/methods.js';
 import { streamPermissions } from '../../auth/permissions.js';
-import type { CallContext } from '../common/context.js';
-import type { ServiceMethods } from '../common/service-methods.js';
+import type { CallContext, ServiceMethods } from '../common/context.js';
 import { withTimeout } from '../common/timeout.js';
 import type { ClusterNodes } from './cluster-nodes.js';
 import type { StreamGrowth } from './stream-growth.js';

@@ -6,8 +6,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
 import type { Leaders, RemoteNode } from '../../cluster/index.js';
 import type { ForwardedCall, RemoteCalls } from '../forwarding/remote-calls.js';
-import type { ClusterNodes } from './cluster-nodes.js';
-import { callNode } from './named-node.js';
+import { callNode, type ClusterNodes } from './cluster-nodes.js';
 import type { CallContext, MessageSink, StreamMethod } from '../common/context.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import type {

@@ -1,8 +1,8 @@
 /** Masks the errors of calls: known errors pass unchanged, and everything else becomes INTERNAL without details. */
-import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
+import { errorRegistry, isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import { nextIdentity, type Random } from '../../../lib/base/ports/random.js';
-import { ForwardedError } from './forwarded-error.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
+import type { ErrorInfo } from '../../../lib/proto/status.js';
 
 export class ErrorReporter {
   readonly #logger: Logger;
@@ -31,5 +31,31 @@ export class ErrorReporter {
     return new LogboomError('INTERNAL', `unexpected error on the node; search its log for ${errorId}`, {
       facts: { error_id: errorId },
     });
+  }
+}
+
+/** The status of a failed call, as it came from the network. */
+interface RemoteStatus {
+  readonly code: number;
+  readonly message: string;
+  /** An encoded google.rpc.Status. */
+  readonly details: Buffer | undefined;
+}
+
+/** A newer node may respond with a reason that this build does not know. */
+export const knownReason = (reason: string | undefined): Reason =>
+  reason !== undefined && Object.hasOwn(errorRegistry, reason) ? (reason as Reason) : 'INTERNAL';
+
+/** The error of another node. It keeps the status, so that gRPC can pass it on as it came. */
+export class ForwardedError extends LogboomError {
+  readonly remoteStatus: RemoteStatus;
+
+  constructor(remoteStatus: RemoteStatus, info: ErrorInfo | undefined) {
+    const retryAfterMs = info?.retryAfterMs;
+    super(knownReason(info?.reason), remoteStatus.message, {
+      facts: info?.facts ?? {},
+      ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
+    });
+    this.remoteStatus = remoteStatus;
   }
 }

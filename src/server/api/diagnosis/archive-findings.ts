@@ -2,8 +2,7 @@
 import { formatBytes, plural } from '../../../lib/base/format.js';
 import type { Cause, Node, Partition } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
-import { progressText } from './progress-text.js';
-import { idsOf, leaderOf, ofLeaders, partitionsText, unarchivedAgeOf } from './reports.js';
+import { idsOf, leaderOf, ofLeaders, partitionsText, progressText, unarchivedAgeOf } from './reports.js';
 import { explainHolds, naming, onSingleNode, withoutRepository } from './trim-advice.js';
 
 /** A log that is trimmed stays about below this size. */

@@ -8,13 +8,20 @@ import type {
   Node,
   Partition,
 } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { growthFindings, logFindings, snapshotFindings, trimFindings } from './archive-findings.js';
 import { inResponseOrder } from './causes.js';
-import { clusterFindings } from './cluster-findings.js';
-import { isBeyondCut } from './cut-findings.js';
+import { clockFindings } from './clock-findings.js';
+import { cutFindings, isBeyondCut } from './cut-findings.js';
+import { diskFindings } from './disk-findings.js';
 import { finding, type Finding } from './finding.js';
 import { membershipFindings } from './membership-findings.js';
-import { metadataBlock } from './quorum-findings.js';
+import { divergedFindings, fitnessFindings, nodeFindings } from './node-findings.js';
+import { metadataBlock, quorumFindings } from './quorum-findings.js';
+import { lagFindings, replicaFindings } from './replica-findings.js';
 import { isMetadata } from './reports.js';
+import { repositoryFindings } from './repository-findings.js';
+import { rollbackFindings } from './rollback-findings.js';
+import { sealingFindings, tieringFindings } from './sealing-findings.js';
 
 export interface ReportSource<Cluster> {
   describe(): Promise<Cluster>;
@@ -88,4 +95,58 @@ function membershipUnknown(error: unknown): Finding[] {
       details: { reason },
     }),
   ];
+}
+
+/**
+ * Derives a cluster's problems, worst first, and advice on them, from the reports of its nodes alone.
+ *
+ * @param explained the nodes that are unreachable for a known reason, for which the general advice would be wrong
+ */
+export function clusterFindings(
+  nodes: readonly Node[],
+  partitions: readonly Partition[],
+  explained: ReadonlySet<number> = new Set(),
+): Finding[] {
+  const findings = [
+    ...nodes
+      .filter((node) => !explained.has(node.id) && !isBeyondCut(node, nodes))
+      .flatMap((node) => nodeFindings(node, nodes, partitions)),
+    ...fitnessFindings(nodes),
+    ...diskFindings(nodes),
+    ...rollbackFindings(nodes, partitions),
+    ...certificateFindings(nodes),
+    ...cutFindings(nodes),
+    ...quorumFindings(nodes, partitions),
+    ...divergedFindings(nodes),
+    ...replicaFindings(nodes, partitions),
+    ...lagFindings(nodes, partitions),
+    ...repositoryFindings(nodes),
+    ...snapshotFindings(partitions),
+    ...sealingFindings(nodes, partitions),
+    ...tieringFindings(nodes, partitions),
+    ...logFindings(nodes, partitions),
+    ...growthFindings(nodes, partitions),
+    ...trimFindings(nodes, partitions),
+    ...clockFindings(nodes, partitions),
+  ];
+  return inResponseOrder(findings, nodes.length);
+}
+
+function certificateFindings(nodes: readonly Node[]): Finding[] {
+  return nodes.flatMap(({ id, name, certificateProblems }) =>
+    certificateProblems
+      .filter(({ code }) => code === 'USAGE_MISSING')
+      .map(({ message, details }) =>
+        finding({
+          code: 'CERTIFICATE_USAGE_MISSING',
+          // A single node has no peer that could refuse it.
+          severity: nodes.length > 1 ? 'degraded' : 'note',
+          what: `node ${id} (${name}): ${message}`,
+          action:
+            'Replace the certificate with one that has extendedKeyUsage=serverAuth,clientAuth. The node needs no restart.',
+          nodes: [id],
+          details,
+        }),
+      ),
+  );
 }

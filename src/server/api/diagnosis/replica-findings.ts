@@ -1,12 +1,19 @@
 /** Reports single replicas that have a fault, fetch a snapshot, differ from their leader or are far behind it. */
-import { formatCount } from '../../../lib/base/format.js';
+import { formatBytes, formatCount, formatDuration } from '../../../lib/base/format.js';
 import type { BootstrapProblemCode } from '../../../core/partition/index.js';
-import type { Bootstrap, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import type { Bootstrap, Lag, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { areDisconnected } from './cut-findings.js';
 import { finding, type Finding } from './finding.js';
-import { lagDetails, lagText, totalLag } from './lag.js';
-import { bootstrapText } from './progress-text.js';
-import { idsOf, isSilent, leaderOf, nodeNameOf, partitionsText, replicaLag, votersOf } from './reports.js';
+import {
+  bootstrapText,
+  idsOf,
+  isSilent,
+  leaderOf,
+  nodeNameOf,
+  partitionsText,
+  replicaLag,
+  votersOf,
+} from './reports.js';
 
 /** The number of entries by which a replica may be behind for a moment under load. */
 const lagMax = 10_000;
@@ -140,4 +147,33 @@ const bootstrapActions = (partition: number): Record<BootstrapProblemCode, strin
   NO_SNAPSHOT: `Take a snapshot with \`logboom snapshot create ${partition}\`, and check that all nodes use the same repository.`,
   OTHER:
     'The install is retried automatically. If this persists, see docs/operate/recovery.md and the log of that node.',
+});
+
+/**
+ * Adds up the lags of replicas.
+ *
+ * A node's replicas share its link, so only their sum tells when the last of them will have caught up.
+ */
+export function totalLag(lags: readonly Lag[]): Lag | undefined {
+  if (lags.length === 0) return undefined;
+  const ageMs = Math.max(...lags.map((lag) => lag.ageMs));
+  const bytes = lags.reduce((sum, lag) => sum + lag.bytes, 0);
+  if (lags.some((lag) => lag.bytes > 0 && lag.gainBytesPerSecond === undefined)) return { ageMs, bytes };
+  const gainBytesPerSecond = Math.round(lags.reduce((sum, lag) => sum + (lag.gainBytesPerSecond ?? 0), 0));
+  if (bytes === 0 || gainBytesPerSecond <= 0) return { ageMs, bytes, gainBytesPerSecond };
+  return { ageMs, bytes, gainBytesPerSecond, catchUpMs: Math.round((1000 * bytes) / gainBytesPerSecond) };
+}
+
+/** Returns text such as `1m 05s and 12.0 MiB behind, and should have caught up in 50 s`. */
+function lagText({ ageMs, bytes, gainBytesPerSecond: gain, catchUpMs }: Lag): string {
+  const behind = `${formatDuration(ageMs)} and ${formatBytes(bytes)} behind`;
+  if (catchUpMs !== undefined) return `${behind}, and should have caught up in ${formatDuration(catchUpMs)}`;
+  if (gain === undefined) return behind;
+  return `${behind}, and ${gain < 0 ? `falls further behind by ${formatBytes(-gain)}/s` : 'is not catching up'}`;
+}
+
+const lagDetails = ({ ageMs, bytes, catchUpMs }: Lag): Record<string, string> => ({
+  lag_ms: `${ageMs}`,
+  lag_bytes: `${bytes}`,
+  ...(catchUpMs !== undefined && { catch_up_ms: `${catchUpMs}` }),
 });

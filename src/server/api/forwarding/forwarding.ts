@@ -2,8 +2,7 @@
  * Forwards calls to the leader of their partition. Any replica may serve a read with a bound, so this node serves it if
  * it can.
  */
-import { ArrivedAppends } from './arrived-appends.js';
-import { RoutedAppends } from './routed-appends.js';
+import { ArrivedAppends, RoutedAppends } from './routed-appends.js';
 import { streamNameOf } from '../wire/stream-name.js';
 import { withTimeout } from '../common/timeout.js';
 import { readBoundOf } from '../wire/read-bound.js';

@@ -12,7 +12,7 @@ import { orAborted } from '../../../lib/async/abort.js';
 import { isMisdirected, nameReceiver, type Receiver } from '../../../lib/proto/receiver-headers.js';
 import { noAnswerOf, ReceiverCheck, silenceAt, type NoAnswer } from './receiver-check.js';
 import { passThrough, unaryCall, type WithClient } from './unary-call.js';
-import { ForwardedError } from '../common/forwarded-error.js';
+import { ForwardedError } from '../common/error-reporter.js';
 import { lateResponseMs, type Leaders, type RemoteNode } from '../../cluster/index.js';
 import { limitReadAhead } from '../../../lib/async/read-ahead.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';

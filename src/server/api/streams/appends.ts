@@ -39,7 +39,7 @@ import {
 import { decodeAppendRequest, type AppendRequest } from '../wire/requests.js';
 import { directWayOf, type BatchContent, type DirectRules, type DirectWay } from './direct-appends.js';
 import { LinkGate } from './link-gate.js';
-import { fromNewestState } from './newest-state.js';
+import { fromNewestState } from './read-bounds.js';
 import { ProducerLimit } from './producer-limit.js';
 import { encodeAppendResponse, encodeAppendSessionError, encodeAppendSessionOk } from '../wire/responses.js';
 import type { AppendAnswer } from '../wire/responses.js';

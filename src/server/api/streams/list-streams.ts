@@ -1,10 +1,14 @@
-/** Serves ListStreams for the partitions of this node, by merging their pages by name. */
+/** Serves ListStreams by merging the pages of partitions by name: those of this node, and those of the whole cluster. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { isUnlisted, systemStreams, unlistedTopics } from '../../../lib/base/shards.js';
 import { listStreams, readLimits, type StreamView } from '../../../core/streams/index.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
-import type { StreamsReplica } from '../../cluster/index.js';
-import type { ListStreamsRequest } from '../../../lib/proto/generated/logboom/v1/streams.js';
+import type { Leaders, RemoteNode, StreamsReplica } from '../../cluster/index.js';
+import type { ListStreamsRequest, ListStreamsResponse } from '../../../lib/proto/generated/logboom/v1/streams.js';
+import { methods } from '../../../lib/proto/methods.js';
+import type { CallContext, UnaryMethod } from '../common/context.js';
+import type { RemoteCalls } from '../forwarding/remote-calls.js';
 
 export interface ListedStreams {
   readonly streams: readonly { readonly replica: StreamsReplica; readonly stream: StreamView }[];
@@ -92,4 +96,95 @@ function nameOfToken(token: string, crc32: Crc32): string {
     throw new LogboomError('PAGE_TOKEN_INVALID', 'The page token did not come from ListStreams, or it was altered.');
   }
   return name.toString();
+}
+
+export type ListStreams = UnaryMethod<ListStreamsRequest, ListStreamsResponse>;
+
+interface AllStreamsParts {
+  readonly crc32: Crc32;
+  readonly leaders: Leaders;
+  readonly remote: RemoteCalls;
+  /** The partitions of streams that have no replica here. */
+  readonly elsewhere: () => readonly PartitionId[];
+  /** Lists the streams of the replicas on this node. */
+  readonly local: ListStreams;
+}
+
+/**
+ * Serves ListStreams for the whole cluster. Partitions without a replica here are listed by the nodes that lead them.
+ *
+ * @throws LogboomError INVALID_ARGUMENT, PAGE_TOKEN_INVALID, NOT_LEADER
+ */
+export function allStreams(parts: AllStreamsParts): ListStreams {
+  return async (request, context) => {
+    const own = await parts.local(request, context);
+    if (context.staleView) return own;
+    const elsewhere = context.isForwarded ? [] : parts.elsewhere().filter((id) => isPartitionRequested(id, request));
+    if (elsewhere.length === 0) return own;
+    const asked = new Map<number, Promise<ListStreamsResponse>>();
+    const others = await Promise.all(elsewhere.map((id) => askLeader(parts, { id, request, context, asked })));
+    return merged([own, ...others], request, parts.crc32);
+  };
+}
+
+interface Question {
+  readonly id: PartitionId;
+  readonly request: ListStreamsRequest;
+  readonly context: CallContext;
+  /** The request to each node, keyed by node id. One response covers all of that node's partitions. */
+  readonly asked: Map<number, Promise<ListStreamsResponse>>;
+}
+
+function askLeader(parts: AllStreamsParts, { id, request, context, asked }: Question): Promise<ListStreamsResponse> {
+  const { leaders, local } = parts;
+  const { signal } = context;
+  return leaders.run(
+    id,
+    { signal, isForwarded: false },
+    {
+      local: () => local(request, context),
+      remote: (node) => {
+        const answer = asked.get(node.nodeId) ?? askNode(parts, node, id, { request, context });
+        asked.set(node.nodeId, answer);
+        // A failed request is forgotten, so that a retry sends a new one.
+        answer.catch(() => asked.delete(node.nodeId));
+        return answer;
+      },
+    },
+  );
+}
+
+async function askNode(
+  { remote }: AllStreamsParts,
+  node: RemoteNode,
+  partitionId: PartitionId,
+  { request, context }: Pick<Question, 'request' | 'context'>,
+): Promise<ListStreamsResponse> {
+  const { path, request: requestCodec, response } = methods.ListStreams;
+  const { signal, deadlineUnixMs, authorization } = context;
+  // The node responds for all of its partitions, whoever leads this one meanwhile.
+  const call = {
+    path,
+    partitionId,
+    isIdempotent: true,
+    outlivesLeadership: true,
+    signal,
+    deadlineUnixMs,
+    authorization,
+  };
+  return response.decode(await remote.unary(node, call, requestCodec.encode(request)));
+}
+
+/** Each page holds the first names of its node, so the first of all of them are the first of the cluster. */
+function merged(
+  pages: readonly ListStreamsResponse[],
+  { limit }: ListStreamsRequest,
+  crc32: Crc32,
+): ListStreamsResponse {
+  const byName = new Map(pages.flatMap(({ streams }) => streams.map((stream) => [stream.name, stream] as const)));
+  const all = [...byName.values()].toSorted((left, right) => (left.name < right.name ? -1 : 1));
+  const streams = all.slice(0, limit ?? readLimits.listDefault);
+  const last = streams.at(-1);
+  const more = all.length > streams.length || pages.some(({ nextPageToken }) => nextPageToken !== '');
+  return { streams, nextPageToken: more && last ? streamsPageToken(last.name, crc32) : '' };
 }

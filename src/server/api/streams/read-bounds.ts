@@ -6,12 +6,11 @@
  * record yet, and the caller would not try again. So such a refusal is reported only once the replica is known to be up
  * to date.
  */
-import { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import { asLsn } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { withTimeout } from '../common/timeout.js';
 import type { MinLsn } from '../wire/read-bound.js';
-import { mayComeFromStaleState } from './newest-state.js';
 import type { CallContext } from '../common/context.js';
 import type { StreamsReplica } from '../../cluster/index.js';
 
@@ -95,4 +94,37 @@ function lagging({ partitionId, lsns }: StreamsReplica, minLsn: number, waitMs: 
       `${Math.round(waitMs)} ms; check that the LSN came from this partition`,
     { facts: { partition: partitionId, lsn: minLsn, applied_lsn: lsns.applied }, retryAfterMs: 100 },
   );
+}
+
+/** Errors that clients do not retry, but that stale state can cause. */
+const staleStateReasons: ReadonlySet<Reason> = new Set([
+  'STREAM_NOT_FOUND',
+  'STREAM_EPOCH_MISMATCH',
+  'SEQ_BEYOND_END',
+  'RECORD_TRIMMED',
+]);
+
+const mayComeFromStaleState = (error: unknown): boolean => isLogboomError(error) && staleStateReasons.has(error.reason);
+
+/**
+ * Checks errors that a deposed leader's stale state could cause, before a client sees them.
+ *
+ * Runs `make` on the leader's state. A deposed leader that does not know it yet lacks the records that its successor
+ * acknowledged. So these errors are reported only if they recur after a majority has confirmed the leadership.
+ *
+ * Returns synchronously where it can, so that the append path does not wait for a promise.
+ *
+ * @throws LogboomError as `make` does; NOT_LEADER and others of a replica that cannot be confirmed
+ */
+export function fromNewestState<Result>(
+  replica: Pick<StreamsReplica, 'awaitLinearizable'>,
+  make: () => Result,
+  signal?: AbortSignal,
+): Result | Promise<Result> {
+  try {
+    return make();
+  } catch (error) {
+    if (!mayComeFromStaleState(error)) throw error;
+    return replica.awaitLinearizable(signal).then(make);
+  }
 }

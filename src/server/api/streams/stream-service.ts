@@ -56,8 +56,7 @@ import {
 import type { AppendAdmission } from '../common/admission.js';
 import { isPartitionRequested, listAllStreams, userStreamCount } from './list-streams.js';
 import { streamPermissions } from '../../auth/permissions.js';
-import { fromNewestState } from './newest-state.js';
-import type { ReadBounds } from './read-bounds.js';
+import { fromNewestState, type ReadBounds } from './read-bounds.js';
 import { streamMessage, type TierSizes } from './stream-message.js';
 import { requireUnreserved } from '../common/reserved-topics.js';
 import type { Router } from '../common/routing.js';

@@ -9,7 +9,7 @@ import { inParallel } from '../../../lib/async/in-parallel.js';
 import type { BatchSliceMessage } from '../../../lib/proto/hot-messages.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Direction } from '../../../core/streams/index.js';
-import { shardsAtOnce } from './each-shard.js';
+import { shardsAtOnce } from './topic-start.js';
 import { firstOf, ShardQueue, sliceMessageBytes } from './shard-queue.js';
 import type { ReadShard, ShardPage, ShardPosition, ShardStart } from './shard-queue.js';
 

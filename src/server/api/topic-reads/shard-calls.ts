@@ -7,10 +7,13 @@ import { shardName } from '../../../lib/base/shards.js';
 import { readResponse, tailResponse } from '../../../lib/proto/hot-messages.js';
 import { methods, type RequestInit } from '../../../lib/proto/methods.js';
 import { parsePageToken, type Direction } from '../../../core/streams/index.js';
-import type { CallContext } from '../common/context.js';
-import type { TailRequest } from '../wire/requests.js';
+import type { CallContext, StreamMethod, UnaryMethod } from '../common/context.js';
+import type { Forwarding } from '../forwarding/forwarding.js';
+import type { Reads } from '../streams/reads.js';
+import type { StreamMethods } from '../streams/stream-service.js';
+import type { Tails } from '../streams/tails.js';
+import { decodeReadRequest, type TailRequest } from '../wire/requests.js';
 import { recordsOf, type ShardPage, type ShardRequest, type ShardStart } from './shard-queue.js';
-import type { StreamCalls } from './stream-calls.js';
 import { encodeTopicToken } from './topic-token.js';
 
 export interface ShardCallsParts extends StreamCalls {
@@ -138,4 +141,41 @@ export class ShardCalls {
       cause: error,
     });
   }
+}
+
+export interface StreamCalls {
+  readonly getStream: UnaryMethod<Buffer, Buffer>;
+  readonly read: UnaryMethod<Buffer, Buffer>;
+  /** Goes to the leader even with a bound, so that it does not wait for a replica here that lags. */
+  readonly readAtLeader: UnaryMethod<Buffer, Buffer>;
+  readonly tail: StreamMethod<Buffer, Buffer>;
+}
+
+interface Local {
+  readonly streams: StreamMethods;
+  readonly reads: Reads;
+  readonly tails: Tails;
+}
+
+/** The encoded methods of StreamService that a topic is read with. Each forwards its request when necessary. */
+export function streamCalls(forwarding: Forwarding, { streams, reads, tails }: Local): StreamCalls {
+  const { request, response } = methods.GetStream;
+  const read = (takesBound: boolean): UnaryMethod<Buffer, Buffer> =>
+    forwarding.bytes(
+      {
+        name: 'Read',
+        isIdempotent: true,
+        takesBound,
+        holdPage: (bytes, ...rest) => reads.holdForwarded(decodeReadRequest(bytes).maxBytes, ...rest),
+      },
+      (bytes, context) => reads.read(bytes, context),
+    );
+  return {
+    getStream: forwarding.bytes({ name: 'GetStream', isIdempotent: true, takesBound: true }, async (bytes, context) =>
+      response.encode(await streams.getStream(request.decode(bytes), context)),
+    ),
+    read: read(true),
+    readAtLeader: read(false),
+    tail: forwarding.tail((...call) => tails.tail(...call)),
+  };
 }

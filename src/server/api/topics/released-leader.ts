@@ -8,7 +8,7 @@ import { requireSettingLevels, topicSettingNames } from '../../../lib/base/topic
 import type { Stream } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
 import type { CallContext } from '../common/context.js';
-import { ForwardedError } from '../common/forwarded-error.js';
+import { ForwardedError } from '../common/error-reporter.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 import { requireShardsLevel, type StreamMethods } from '../streams/stream-service.js';
 import { callLeaderOf } from './shard-calls.js';

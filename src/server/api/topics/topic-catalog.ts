@@ -8,8 +8,7 @@ import { hiddenError, isHidden, readLimits, validateTopicName, type StreamView }
 import type { CallContext } from '../common/context.js';
 import type { StaleView } from '../common/stale-view.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
-import type { ListStreams } from '../streams/all-streams.js';
-import { requireListLimit, streamsPageToken } from '../streams/list-streams.js';
+import { requireListLimit, streamsPageToken, type ListStreams } from '../streams/list-streams.js';
 import type { StreamMethods } from '../streams/stream-service.js';
 import { callLeaderOf, eachFurtherShard } from './shard-calls.js';
 

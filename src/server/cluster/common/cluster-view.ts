@@ -7,9 +7,8 @@ import {
   presentNodes,
   repositoryOfCluster,
 } from '../../../core/metadata/index.js';
-import { appliedState, type LocalReplicas } from './local-replicas.js';
+import { appliedState, metadataPartition, type LocalReplicas } from './replicas.js';
 import { settledOn } from './own-replicas.js';
-import { metadataPartition } from './replicas.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { ClusterState, NodeView, PartitionView } from '../../../core/metadata/index.js';
 import type { RepositoryPin } from '../../../core/partition/index.js';

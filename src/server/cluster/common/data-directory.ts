@@ -4,7 +4,7 @@
  * ```
  * DIR/node.json       identity; written first, and final once the directory holds anything else
  * DIR/cluster.json    the cluster's initial members (formation-record.ts)
- * DIR/addresses.json  the peer addresses among which the node last ran (peers/address-record.ts)
+ * DIR/addresses.json  the peer addresses among which the node last ran (peers/installation.ts)
  * DIR/formation.json  the node's promise from before the cluster existed (formation/formation-promise.ts)
  * DIR/restored.json   the source of a node restored from a snapshot repository (restore/restore-node.ts)
  * DIR/marks.json      how far this disk and those of the peers have come (rollback/marks-file.ts)

@@ -7,7 +7,7 @@ import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { AppliedResult, MetadataCommand } from '../../../core/metadata/index.js';
 import type { CallMethod } from '../../../core/transport/index.js';
 import type { ClusterView } from './cluster-view.js';
-import type { LocalReplicas } from './local-replicas.js';
+import type { LocalReplicas } from './replicas.js';
 
 export const reportMethod = 'report-replicas';
 

@@ -1,10 +1,9 @@
 /** The partitions of a node, as the API sees them. */
-import { asStreamsReplica, holdsStreams, metadataPartition } from './replicas.js';
+import { asStreamsReplica, holdsStreams, metadataPartition, type LocalReplicas } from './replicas.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { PartitionReplica } from '../../../core/partition/index.js';
 import type { StreamsResult, StreamsStateMachine } from '../../../core/streams/index.js';
 import type { ClusterView } from './cluster-view.js';
-import type { LocalReplicas } from './local-replicas.js';
 
 export type StreamsReplica = PartitionReplica<StreamsResult, StreamsStateMachine>;
 

@@ -1,7 +1,7 @@
 /** Gathers the causes for which this node is unfit to lead, and logs their changes. */
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { LocalReplicas } from '../common/local-replicas.js';
+import type { LocalReplicas } from '../common/replicas.js';
 import { describeCauses, diskFull, otherZone, stopping, type UnfitCause } from './fitness.js';
 import { unsteadiness } from './peer-outages.js';
 import { Probation } from './probation.js';

@@ -1,26 +1,31 @@
 /** This node's leaderships: which it holds, whether it is fit for them, and the gossip about them. */
+import * as z from 'zod';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { handicapOf, type UnfitCause } from '../fitness/fitness.js';
 import { NodeFitness } from '../fitness/node-fitness.js';
 import { outage, PeerOutages } from '../fitness/peer-outages.js';
 import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
 import { AppendLoad, type LoadScale } from './append-load.js';
-import { CatchUp } from './catch-up.js';
 import { LeaderGossip, leadersMethod } from './leader-gossip.js';
-import { LeaderHolds } from './leader-holds.js';
 import { LedPartitions, type BeforeServing } from './led-partitions.js';
-import { transferLocally, transferMethod, transferAllLeaderships } from './transfers.js';
-import { UnfitHandover } from './unfit-handover.js';
-import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
+import {
+  transferAllLeaderships,
+  transferLocally,
+  transferMethod,
+  UnfitHandover,
+  type ReplicaHandicap,
+  type TransferRequest,
+} from './transfers.js';
+import { asPartitionId, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { leaderZoneNodes, type ReplicaView } from '../../../core/metadata/index.js';
+import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
 import type { ClockComparison } from '../clocks/clock-comparison.js';
 import type { ClusterView } from '../common/cluster-view.js';
-import type { LocalReplicas } from '../common/local-replicas.js';
-import type { ClusterLinks } from '../peers/cluster-links.js';
+import type { LocalReplicas, NodeReplica } from '../common/replicas.js';
+import type { ClusterLinks, PeerCalls } from '../peers/cluster-links.js';
 import type { RoutingView } from './leaders.js';
-import type { ReplicaHandicap, TransferRequest } from './transfers.js';
 
 /** Transfers take milliseconds. After this long, an election is just as good. */
 const shutdownTransferMs = 2000;
@@ -233,5 +238,104 @@ export class NodeLeadership {
       watchLeaders: (onChange) => this.gossip.watch(onChange),
       addressOf: (nodeId) => view.addressesOf(nodeId)[0],
     };
+  }
+}
+
+const requestSchema = z.object({ partitionId: z.int().min(0).transform(asPartitionId), holdMs: z.int().min(0) });
+type HoldRequest = z.infer<typeof requestSchema>;
+
+/**
+ * Keeps leader balancing from undoing an operator's transfer. The new leader has the hold, in memory, so it outlasts a
+ * change of the metadata leader and a restart of the former leader.
+ */
+class LeaderHolds {
+  readonly #clock: Clock;
+  readonly #nodeId: NodeId;
+  readonly #untilMs = new Map<PartitionId, number>();
+  readonly #askPeer: JsonCall<HoldRequest, void>;
+
+  constructor(clock: Clock, nodeId: NodeId, peers: PeerCalls) {
+    this.#clock = clock;
+    this.#nodeId = nodeId;
+    this.#askPeer = serveJsonCall(peers, {
+      name: 'hold-leader',
+      request: requestSchema,
+      answer: z.void(),
+      handle: async (request) => this.#setHere(request),
+    });
+  }
+
+  has(partitionId: PartitionId): boolean {
+    return this.#clock.monotonicMs() < (this.#untilMs.get(partitionId) ?? Number.NEGATIVE_INFINITY);
+  }
+
+  /** A time of 0 ends the hold. Returns false if the node does not answer, or is of release 0.4.0. */
+  async set(nodeId: NodeId, partitionId: PartitionId, holdMs: number): Promise<boolean> {
+    try {
+      if (nodeId === this.#nodeId) this.#setHere({ partitionId, holdMs });
+      else await this.#askPeer(nodeId, { partitionId, holdMs });
+      return true;
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      return false;
+    }
+  }
+
+  #setHere({ partitionId, holdMs }: HoldRequest): void {
+    this.#untilMs.set(partitionId, this.#clock.monotonicMs() + holdMs);
+  }
+}
+
+const tryAgainMs = 200;
+
+/** Tracks whether each local replica has caught up with everything acknowledged before this node started. */
+class CatchUp {
+  readonly #clock: Clock;
+  readonly #behind = new Set<PartitionId>();
+  /** Each replica has its own controller, because Node.js warns of more than ten listeners on one signal. */
+  readonly #stops: AbortController[] = [];
+  readonly #loops: Promise<void>[] = [];
+  #isStopped = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  watch(replica: NodeReplica): void {
+    this.#behind.add(replica.partitionId);
+    if (this.#isStopped) return;
+    const stop = new AbortController();
+    this.#stops.push(stop);
+    this.#loops.push(this.#untilCaughtUp(replica, stop.signal));
+  }
+
+  /** Call this when the replica is removed. */
+  forget(partitionId: PartitionId): void {
+    this.#behind.delete(partitionId);
+  }
+
+  isBehind(partitionId: PartitionId): boolean {
+    return this.#behind.has(partitionId);
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const stop of this.#stops) stop.abort();
+    await Promise.all(this.#loops);
+  }
+
+  /** Uses a linearizable read, which waits until the leader's current commit LSN is applied here. */
+  async #untilCaughtUp(replica: NodeReplica, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted && replica.stopped === undefined) {
+      try {
+        await replica.awaitLinearizable(signal);
+        this.#behind.delete(replica.partitionId);
+        return;
+      } catch (error) {
+        if (signal.aborted) return;
+        if (!isLogboomError(error)) throw error;
+        await sleep(this.#clock, tryAgainMs, signal);
+      }
+    }
   }
 }

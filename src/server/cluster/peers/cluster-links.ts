@@ -3,11 +3,10 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { linkListenAddress, type Configuration, type ListedNode } from '../../config/index.js';
 import { decodeFormationState, formationHandler, formationMethod, nodeAddress } from '../formation/formation-call.js';
 import { memberOf, recordedNodes, type FormationRecord } from '../common/formation-record.js';
-import { encodePeerCall, peerSnapshotHandler, peerSnapshotMethod } from './peer-call.js';
 import { PeerAddresses } from './peer-addresses.js';
 import { ReplicaDirectory } from '../common/replica-directory.js';
 import { firstFeatureLevel } from '../../../lib/base/feature-level.js';
-import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import { asPartitionId, type NodeId, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
 import type { LinkBacklog } from '../../../lib/base/link-backlog.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ClusterState, NodeDescription, NodeView } from '../../../core/metadata/index.js';
@@ -15,7 +14,6 @@ import type { AskOptions, NodeHeartbeatTransport, ReplicaTransport } from '../..
 import type { WireMessage } from '../../../core/raft/types.js';
 import type {
   CallMethod,
-  PartitionMessage,
   LinkHost,
   LinkIdentity,
   LossScope,
@@ -23,7 +21,9 @@ import type {
   MemberHello,
   NodeAddress,
   NodeLinks,
+  PartitionMessage,
 } from '../../../core/transport/index.js';
+import { readUint32, writeUint32 } from '../../../lib/base/bytes.js';
 import type { NodeManager } from '../common/replicas.js';
 import type { NodeSecurity } from '../../auth/node-security.js';
 import type { FormationState } from '../formation/formation-verdict.js';
@@ -359,4 +359,38 @@ function removed(nodeId: NodeId): LogboomError {
       'join again, start it with an empty one',
     { facts: { node: nodeId } },
   );
+}
+
+/** The call by which a replica asks another one of its group for a snapshot of its state. See docs/formats/links.md. */
+const peerSnapshotMethod = 'peer-snapshot';
+
+const headerBytes = 4;
+const requestBytesMax = 4096;
+
+/** The layout is `u32 partition`, big-endian, followed by the request for its replica. */
+function encodePeerCall(partitionId: PartitionId, request: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(headerBytes + request.length);
+  writeUint32(bytes, 0, partitionId);
+  bytes.set(request, headerBytes);
+  return bytes;
+}
+
+/** @param manager returns this node's partition manager, or undefined while the node is starting */
+function peerSnapshotHandler(manager: () => NodeManager | undefined): CallMethod {
+  return {
+    kind: 'unary',
+    access: 'members',
+    requestBytesMax,
+    handle: async (bytes, { hello, signal }) => {
+      if (bytes.length < headerBytes) throw new LogboomError('LINK_CORRUPT', 'the snapshot request is malformed');
+      if (hello.nodeId === undefined) throw new LogboomError('INVALID_ARGUMENT', 'only a node can request a snapshot');
+      const partitionId = asPartitionId(readUint32(bytes, 0));
+      const answered = await manager()?.answer(partitionId, hello.nodeId, bytes.subarray(headerBytes), signal);
+      if (answered !== undefined) return answered;
+      throw new LogboomError('PARTITION_NOT_FOUND', `partition ${partitionId} is not here yet: the node is starting`, {
+        facts: { partition: partitionId },
+        retryAfterMs: 1000,
+      });
+    },
+  };
 }

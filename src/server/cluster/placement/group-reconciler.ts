@@ -7,10 +7,9 @@ import { TransferPauses } from '../leadership/transfer-pauses.js';
 import { asLsn, type PartitionId, type ReplicaId, type Term, type Lsn } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ConfState, ProgressStatus, RaftStatus } from '../../../core/raft/types.js';
-import type { NodeReplica } from '../common/replicas.js';
+import type { LocalReplicas, NodeReplica } from '../common/replicas.js';
 import type { MetadataProposals, ReplicaReport } from '../common/metadata-proposals.js';
 import type { ClusterView } from '../common/cluster-view.js';
-import type { LocalReplicas } from '../common/local-replicas.js';
 
 const checkEveryMs = 100;
 /** The interval while idle. New work comes from the placement controller, which checks no more often than this. */

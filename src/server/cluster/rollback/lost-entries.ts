@@ -18,15 +18,14 @@ import {
   historyReader,
   StreamsStateMachine,
 } from '../../../core/streams/index.js';
-import { metadataPartition } from '../common/replicas.js';
+import type { StreamsReplica } from '../common/partitions.js';
+import { metadataPartition, type LocalReplicas } from '../common/replicas.js';
 import { beginEpochs } from './new-epochs.js';
 import { serveOnLeader, type LeaderCall, type OnLeaderParts } from './on-leader.js';
 import { firstLacking } from './shared-records.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { HistoryReader, StreamView } from '../../../core/streams/index.js';
 import type { ClusterView } from '../common/cluster-view.js';
-import type { LocalReplicas } from '../common/local-replicas.js';
-import type { StreamsReplica } from '../common/partitions.js';
 
 const pausesMs = { minMs: 1000, maxMs: 30_000 };
 const streamsAtOnce = 8;

@@ -4,13 +4,12 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { encodeJson, parseObject } from '../../../lib/base/json-file.js';
 import { sleep, untilNextRoundMs } from '../../../lib/base/ports/clock.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
-import { advanced, covers, emptyMark, hasForked, markSchema, type DiskMark } from './disk-mark.js';
+import { advanced, covers, emptyMark, hasForked, markSchema, type DiskMark, type MarksFile } from './marks-file.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { PeerCallContext } from '../../../core/transport/index.js';
 import type { ClusterView } from '../common/cluster-view.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
-import type { MarksFile } from './marks-file.js';
 
 const marksMethod = 'disk-marks';
 const requestBytesMax = 16 * 1024;

@@ -1,10 +1,8 @@
 /** A small call to the leader of a partition of streams, which may be this node. */
 import { orAborted } from '../../../lib/async/abort.js';
 import { asPartitionId } from '../../../lib/base/ids.js';
-import { asStreamsReplica, holdsStreams } from '../common/replicas.js';
+import { asStreamsReplica, holdsStreams, type LocalReplicas, type OwnStreamsReplica } from '../common/replicas.js';
 import { serveJsonCall, type JsonMethod } from '../peers/json-call.js';
-import type { LocalReplicas } from '../common/local-replicas.js';
-import type { OwnStreamsReplica } from '../common/replicas.js';
 import type { Leaders } from '../leadership/leaders.js';
 import type { PeerCalls } from '../peers/cluster-links.js';
 

@@ -10,13 +10,12 @@ import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { isCounted } from '../../../core/metadata/index.js';
-import { metadataPartition } from '../common/replicas.js';
+import { metadataPartition, type LocalReplicas } from '../common/replicas.js';
 import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { RepositoryAccess } from '../../../core/partition/index.js';
 import type { ClusterView } from '../common/cluster-view.js';
-import type { LocalReplicas } from '../common/local-replicas.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
 import type { MarkExchange } from './mark-exchange.js';
 

@@ -3,11 +3,10 @@
  * replica that hears nothing can neither vote, nor acknowledge, nor win an election.
  */
 import { orAborted } from '../../../lib/async/abort.js';
-import { covers, hasForked } from './disk-mark.js';
+import { covers, hasForked, MarksFile } from './marks-file.js';
 import { EpochKeeper, type EpochKeeperParts } from './epoch-keeper.js';
 import { LostEntries, type LostEntriesParts } from './lost-entries.js';
 import { MarkExchange, type MarkExchangeParts, type PeerAnswer } from './mark-exchange.js';
-import { MarksFile } from './marks-file.js';
 import { RepositoryWitness, type RepositoryWitnessParts } from './repository-witness.js';
 import { RollbackRepair, type RollbackRepairParts } from './rollback-repair.js';
 import type { NodeId, PartitionId, Term } from '../../../lib/base/ids.js';

@@ -5,10 +5,10 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { decodePartitionTable, encodePartitionTable, isCounted, losesQuorum } from '../../../core/metadata/index.js';
-import { appliedState, type LocalReplicas } from '../common/local-replicas.js';
+import { appliedState, type LocalReplicas } from '../common/replicas.js';
 import { notMetadataLeader, type MetadataProposals } from '../common/metadata-proposals.js';
 import { ownReplica } from '../common/own-replicas.js';
-import { tableMethod } from '../membership/table-exchange.js';
+import { tableMethod } from '../membership/table-follower.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ClusterState, PartitionView } from '../../../core/metadata/index.js';

@@ -11,7 +11,7 @@ import {
   type QueryRequest,
   type QueryResponse,
 } from '../../../lib/proto/generated/logboom/v1/query.js';
-import { encodeColdResponse } from '../../../server/api/wire/cold-responses.js';
+import { encodeColdResponse } from '../../../server/api/wire/cold-messages.js';
 import { methods } from '../../../lib/proto/methods.js';
 import { encodeHits, inMessages } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';

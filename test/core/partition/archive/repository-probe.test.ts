@@ -1,7 +1,7 @@
 /** What it costs to say, again and again, that a snapshot is seen. */
 import { expect, test } from 'vitest';
 import { asLsn } from '../../../../src/lib/base/ids.js';
-import { RepositoryProbe, type SnapshotUse } from '../../../../src/core/partition/archive/repository-probe.js';
+import { RepositoryProbe, type SnapshotUse } from '../../../../src/core/partition/archive/checkpoint-responder.js';
 import { appendMany, archived, three, trimmedTo } from '../support/archived-groups.js';
 import { sharedObjects } from '../support/nodes.js';
 

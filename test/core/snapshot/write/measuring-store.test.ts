@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { listAll } from '../../../../src/core/snapshot/common/listing.js';
-import { MeasuringStore } from '../../../../src/core/snapshot/write/measuring-store.js';
+import { MeasuringStore } from '../../../../src/core/snapshot/write/pinned-snapshot.js';
 
 test('the chunks of a large state were sorted once for every thousand of them, and nothing else had a turn', async () => {
   const store = new MeasuringStore();

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { historyReader, updateStreamCommand, type Direction } from '../../../../src/core/streams/index.js';
-import { readSideBySide } from '../../../../src/core/streams/read/side-by-side.js';
+import { readSideBySide } from '../../../../src/core/streams/read/batch-source.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { SealingNode } from '../../sealing/support/sealing-node.js';
 import { pageRecords } from '../support/oracle.js';

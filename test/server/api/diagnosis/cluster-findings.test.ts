@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { clusterFindings as diagnose } from '../../../../src/server/api/diagnosis/cluster-findings.js';
+import { clusterFindings as diagnose } from '../../../../src/server/api/diagnosis/diagnose.js';
 import { metadataBlock } from '../../../../src/server/api/diagnosis/quorum-findings.js';
 import { leaderOf, replicaLag } from '../../../../src/server/api/diagnosis/reports.js';
 import { asReplicaId } from '../../../../src/lib/base/ids.js';

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { partitionTable } from '../../../../src/cli/output/partition-view.js';
 import { Node, Partition } from '../../../../src/lib/proto/generated/logboom/v1/cluster.js';
-import { clusterFindings } from '../../../../src/server/api/diagnosis/cluster-findings.js';
+import { clusterFindings } from '../../../../src/server/api/diagnosis/diagnose.js';
 
 const idsTo = (count: number) => Array.from({ length: count }, (_, at) => at + 1);
 const node = (id: number, more = {}) =>

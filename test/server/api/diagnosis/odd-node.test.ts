@@ -4,7 +4,7 @@ import { makePalette } from '../../../../src/cli/common/format.js';
 import { findingsText, verdictText } from '../../../../src/cli/output/cluster-status.js';
 import { trimHolds } from '../../../../src/core/partition/common/trim-holds.js';
 import { Node, Partition, type Replica } from '../../../../src/lib/proto/generated/logboom/v1/cluster.js';
-import { clusterFindings } from '../../../../src/server/api/diagnosis/cluster-findings.js';
+import { clusterFindings } from '../../../../src/server/api/diagnosis/diagnose.js';
 import { explainTrim } from '../../../../src/server/api/diagnosis/trim-explanation.js';
 
 interface Condition {

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { asPartitionId } from '../../../../src/lib/base/ids.js';
 import { ProtobufWriter } from '../../../../src/lib/base/protobuf.js';
-import { ArrivedAppends } from '../../../../src/server/api/forwarding/arrived-appends.js';
+import { ArrivedAppends } from '../../../../src/server/api/forwarding/routed-appends.js';
 import { encodeAppendSessionOk } from '../../../../src/server/api/wire/responses.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { streamCodecs } from '../../../support/proto-codecs.js';

@@ -8,7 +8,7 @@ import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environm
 import { methods } from '../../../../src/lib/proto/methods.js';
 import { makeNodeChannels } from '../../../../src/server/api/forwarding/node-channels.js';
 import { RemoteCalls } from '../../../../src/server/api/forwarding/remote-calls.js';
-import { UpstreamSession } from '../../../../src/server/api/forwarding/upstream-session.js';
+import { UpstreamSession } from '../../../../src/server/api/forwarding/routed-appends.js';
 import { FakeServer } from '../../../client/fake-server.js';
 import { patienceMs } from '../../../support/patience.js';
 import { tokensFileOf } from '../../../support/secured-node.js';

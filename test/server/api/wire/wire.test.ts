@@ -5,7 +5,7 @@ import { asLsn, asSeq } from '../../../../src/lib/base/ids.js';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
 import { CompressionError } from '../../../../src/lib/base/ports/compressor.js';
 import { defaultStreamsLimits } from '../../../../src/core/streams/common/limits.js';
-import { verifyCheckpointChange } from '../../../../src/core/streams/checkpoint-admission.js';
+import { verifyCheckpointChange } from '../../../../src/core/streams/admission.js';
 import { parseRecordBatch, verifyBatch } from '../../../../src/core/streams/format/record-batch.js';
 import type { Page, PageSlice, StreamView } from '../../../../src/core/streams/common/types.js';
 import {

@@ -7,7 +7,7 @@ import {
   type PeerReport,
 } from '../../../../src/server/cluster/fitness/comparison.js';
 import { handicapOf, type UnfitCode } from '../../../../src/server/cluster/fitness/fitness.js';
-import { Latencies } from '../../../../src/server/cluster/fitness/latencies.js';
+import { Latencies } from '../../../../src/server/cluster/fitness/peer-checks.js';
 import { NodeFitness } from '../../../../src/server/cluster/fitness/node-fitness.js';
 import { PeerOutages } from '../../../../src/server/cluster/fitness/peer-outages.js';
 import { Probation } from '../../../../src/server/cluster/fitness/probation.js';

@@ -6,9 +6,12 @@ import { ProtobufWriter } from '../../../../src/lib/base/protobuf.js';
 import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
 import { initialCommand } from '../../../../src/server/cluster/formation/cluster-start.js';
 import { Router } from '../../../../src/server/api/common/routing.js';
-import { ArrivedAppends } from '../../../../src/server/api/forwarding/arrived-appends.js';
+import {
+  ArrivedAppends,
+  RoutedAppends,
+  type RoutedAppendsParts,
+} from '../../../../src/server/api/forwarding/routed-appends.js';
 import { Leaders } from '../../../../src/server/cluster/leadership/leaders.js';
-import { RoutedAppends, type RoutedAppendsParts } from '../../../../src/server/api/forwarding/routed-appends.js';
 import { streamNameOf } from '../../../../src/server/api/wire/stream-name.js';
 import { decodeErrorInfo, encodeStatus } from '../../../../src/lib/proto/status.js';
 import { ManualClock } from '../../../support/manual-clock.js';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { advanced, covers, emptyMark, hasForked } from '../../../../src/server/cluster/rollback/disk-mark.js';
+import { advanced, covers, emptyMark, hasForked } from '../../../../src/server/cluster/rollback/marks-file.js';
 
 /** Each token stands for one mark of the run with that token. */
 const after = (tokens: number[], from = emptyMark) => tokens.reduce(advanced, from);

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { StartCheck } from '../../../../src/server/cluster/rollback/start-check.js';
+import { StartCheck } from '../../../../src/server/cluster/rollback/epoch-keeper.js';
 
 const replicaOf = (partitionId: number, verify: () => Promise<void>) => ({
   partitionId,

@@ -8,8 +8,7 @@ import { decodeAppendSessionRequest } from '../../../../src/server/api/wire/requ
 import { encodeAppendSessionError } from '../../../../src/server/api/wire/responses.js';
 import { decodeErrorInfo, encodeStatus } from '../../../../src/lib/proto/status.js';
 import { decodeStatusDetails, streamCodecs } from '../../../support/proto-codecs.js';
-import { ForwardedError } from '../../../../src/server/api/common/forwarded-error.js';
-import { ErrorReporter } from '../../../../src/server/api/common/error-reporter.js';
+import { ErrorReporter, ForwardedError } from '../../../../src/server/api/common/error-reporter.js';
 
 const reasons = Object.keys(errorRegistry) as Reason[];
 

@@ -1,11 +1,38 @@
-/**
- * Decodes requests with the generated codecs, after checking what those let pass: they take bad UTF-8 for other text and skip
- * a field of the wrong wire type. A name that was garbled, or a condition that was skipped, must not delete a stream.
- */
+/** The codecs of the methods that carry no records. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
-import type { Method } from '../../../lib/proto/methods.js';
+import type { Init } from '../../../lib/proto/codec.js';
+import { methods, type Method } from '../../../lib/proto/methods.js';
 import { loadMethod, type LoadedMethod, type MessageDescriptor } from './descriptors.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
+import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
+import type { DescribeClusterResponse } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+
+/**
+ * Encodes responses with proto-loader, which writes every field that it is given. The generated codecs leave out 0, false and
+ * '', as proto3 allows. But the first release wrote them, and a client that does not fill in defaults (proto-loader's own
+ * default) would get `undefined`: a loop until `nextPageToken === ''` would never end.
+ */
+export function encodeColdResponse<Response>(method: Method<unknown, Response>, response: Init<Response>): Buffer {
+  return loadMethod(method).definition.responseSerialize(response as object);
+}
+
+const encodedSlots = new WeakMap<readonly PartitionId[], Buffer>();
+
+/**
+ * Encodes the response of DescribeCluster, which every client requests when a leader changes. The encoded slots are
+ * cached, because they are nearly all of it and rarely change.
+ *
+ * @param rest all fields of DescribeClusterResponse but the slots
+ */
+export function encodeClusterDescription(
+  rest: Init<DescribeClusterResponse>,
+  slotPartitions: readonly PartitionId[],
+): Buffer {
+  const slots = encodedSlots.get(slotPartitions) ?? encodeColdResponse(methods.DescribeCluster, { slotPartitions });
+  encodedSlots.set(slotPartitions, slots);
+  // In protobuf, two concatenated messages decode as one with the fields of both.
+  return Buffer.concat([encodeColdResponse(methods.DescribeCluster, rest), slots]);
+}
 
 /** @param path the field's place in the request, such as `config.retentionBytes` */
 type FieldCheck = (reader: ProtobufReader, path: string) => unknown;
@@ -21,7 +48,12 @@ const numberChecks: Readonly<Record<string, FieldCheck>> = {
   TYPE_SFIXED64: (reader) => reader.fixed64(),
 };
 
-/** @throws LogboomError INVALID_ARGUMENT */
+/**
+ * Decodes requests with the generated codecs, after checking what those let pass: they take bad UTF-8 for other text and skip
+ * a field of the wrong wire type. A name that was garbled, or a condition that was skipped, must not delete a stream.
+ *
+ * @throws LogboomError INVALID_ARGUMENT
+ */
 export function decodeColdRequest<Request>(method: Method<Request, unknown>, bytes: Buffer): Request {
   try {
     const loaded = loadMethod(method);
