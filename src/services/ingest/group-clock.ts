@@ -2,8 +2,8 @@
  * The node's one clock for small writes. A wake-up, a Raft turn and a sync cost more than a small push itself. So while
  * several senders are active, the groups of all topics leave together, at the ticks of this clock.
  *
- * Senders are not identified. Writes that are unsettled at the same time must come from different senders, so their
- * peak since the last tick is the number of senders. The clock ticks early once that many writes are queued, because
+ * Senders are not identified. Requests that are unsettled at the same time must come from different senders, so their
+ * peak since the last tick is the number of senders. The clock ticks early once that many requests are queued, because
  * senders that wait for their answers can add no more. A lone sender therefore never waits.
  */
 import type { Clock, Timer } from '../../lib/base/ports/clock.js';
@@ -11,11 +11,13 @@ import type { Write } from './write.js';
 
 const tickMs = 20;
 
+const requestOf = (write: Write): object => write.partOf ?? write;
+
 export class GroupClock {
   readonly #clock: Clock;
-  readonly #queued = new Set<Write>();
-  /** Unsettled writes that left before the last tick are forgotten, or a stalled topic would slow the senders of all others. */
-  readonly #sentSinceTick = new Set<Write>();
+  readonly #queued = new Set<object>();
+  /** Unsettled requests that left before the last tick are forgotten, or a stalled topic would slow the senders of all others. */
+  readonly #sentSinceTick = new Set<object>();
   #senders = 0;
   #tickedMs = -Infinity;
   #waiters: (() => void)[] = [];
@@ -26,17 +28,20 @@ export class GroupClock {
   }
 
   onQueued(write: Write): void {
-    this.#queued.add(write);
+    const request = requestOf(write);
+    this.#queued.add(request);
+    this.#sentSinceTick.delete(request);
     this.#senders = Math.max(this.#senders, this.#queued.size + this.#sentSinceTick.size);
   }
 
   onSent(writes: readonly Write[]): void {
-    for (const write of writes) if (this.#queued.delete(write)) this.#sentSinceTick.add(write);
+    for (const request of writes.map(requestOf)) if (this.#queued.delete(request)) this.#sentSinceTick.add(request);
   }
 
   onSettled(write: Write): void {
-    this.#queued.delete(write);
-    this.#sentSinceTick.delete(write);
+    const request = requestOf(write);
+    this.#queued.delete(request);
+    this.#sentSinceTick.delete(request);
   }
 
   get isDue(): boolean {

@@ -72,6 +72,8 @@ export interface IngestRequest<Options, Report = unknown> {
   readonly producer?: IngestProducer | undefined;
   /** Once some of a holder's records may be stored, its write does not fail for a reason that can pass. */
   readonly holder?: Holder | undefined;
+  /** The writes of a request to several topics have the same object here, so that they count as one sender. */
+  readonly partOf?: object;
   /** Whether the sender has asked for keys. Its topic then does not grow by itself. */
   readonly isKeyed?: boolean;
   /** Each field that is set here overrides the same field of the topic's setting. */
@@ -378,6 +380,7 @@ export class Sink {
       producer,
       isKeyed,
       holder,
+      partOf,
       shardChoice,
       time: given,
     } = request;
@@ -402,6 +405,7 @@ export class Sink {
         producer,
         isKeyed,
         holder,
+        partOf,
         routing: {
           shardCount,
           isPinned: pinnedShard !== undefined,

@@ -36,6 +36,8 @@ export interface Write {
   readonly producer: IngestProducer | undefined;
   readonly isKeyed?: boolean | undefined;
   readonly holder: Holder | undefined;
+  /** See `IngestRequest.partOf`. */
+  readonly partOf: object | undefined;
   readonly routing: Omit<Routing, 'defaultShard'>;
   /** This is undefined if no ingest rules apply. */
   readonly plan: RulePlan | undefined;

@@ -128,6 +128,28 @@ describe('gathering', () => {
     expect(texts()).toEqual(['a', 'b', 'c', 'd']);
   });
 
+  test('a single sender never waits, however many topics each of its requests has', async () => {
+    const { write, texts } = world();
+    for (const number of [1, 2, 3]) {
+      const partOf = {};
+      void Promise.all(['a', 'b', 'c'].map((topic) => write(`${topic}${number}`, { topic, partOf })));
+      await turns(10);
+      expect(texts()).toHaveLength(3 * number);
+    }
+  });
+
+  test('senders with several topics in each request share appends, and do not wait once all are there', async () => {
+    const { write, texts } = world();
+    const send = async (source: string, count: number): Promise<void> => {
+      for (let number = 0; number < count; number += 1) {
+        const partOf = {};
+        await Promise.all(['t', 'u'].map((topic) => write(`${source}${topic}${number}`, { topic, partOf })));
+      }
+    };
+    await Promise.all([send('a', 3), send('b', 2)]);
+    expect(texts().sort()).toEqual(['at0', 'au0', 'bt0 at1', 'bt1 at2', 'bu0 au1', 'bu1 au2']);
+  });
+
   test('senders of different topics leave together, at most 20 ms after the last groups', async () => {
     const { write, texts, clock } = world();
     const writeAll = (words: string[]) => Promise.all(words.map((word) => write(word, { topic: word })));

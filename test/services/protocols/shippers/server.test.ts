@@ -90,6 +90,10 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
   const both = item('shop-b', 'e') + item('shop', 'e');
   writes.mockRejectedValueOnce(new LogboomError('DEADLINE_EXCEEDED', 'no leader'));
   expect((await call('POST', '/_bulk', both))[0]).toBe(503);
+  // Both writes count as one sender, or they would wait for each other.
+  const [one, other] = writes.mock.calls.map(([{ partOf }]) => partOf);
+  expect(one).toBeDefined();
+  expect(other).toBe(one);
   // A throttled topic refuses the request before the other one has stored anything.
   (writes.mock.contexts[0] as Sink).throttled('shop', 'sender', 60_000);
   writes.mockRejectedValueOnce(new LogboomError('QUEUE_FULL', 'too fast'));

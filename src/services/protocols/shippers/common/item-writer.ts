@@ -140,7 +140,7 @@ export class ItemWriter {
       if (refusal !== undefined) return items.forEach((item) => (failures[item] = refusal));
       try {
         const options = { fields, ranges, indexes };
-        const request = { protocol: format.name, topic, format, options, time, body, givesBody: true };
+        const request = { protocol: format.name, topic, format, options, time, body, givesBody: true, partOf: split };
         const { report } = await sink.write(request, exchange.context);
         for (const [place, message] of report)
           failures[items[place] as number] = { reason: 'RECORD_TOO_LARGE', message };
