@@ -43,8 +43,8 @@ export class Leader {
    * this round or a later one. The value is undefined while the leader is not trying to quiesce.
    */
   #quietFromRound: number | undefined;
-  /** Entries were proposed since the last output, and have not been offered to the followers. */
-  #hasUnsent = false;
+  /** This many entries were proposed since the last output, and have not been offered to the followers. */
+  #unsentCount = 0;
 
   constructor(state: RaftState, stepDown: () => void) {
     this.#state = state;
@@ -57,12 +57,18 @@ export class Leader {
     return this.#transferee;
   }
 
+  /** See `RaftStatus`. */
+  get offeredLsn(): Lsn {
+    return asLsn(this.#state.log.lastLsn - this.#unsentCount);
+  }
+
   /** Begins the term after an election. The empty entry lets entries of earlier terms commit (dissertation 3.6.2). */
   start(): void {
     const { log, tracker, term, id } = this.#state;
     this.#heartbeatElapsed = 0;
     this.#transferee = noReplica;
     this.#timeoutNowSent = false;
+    this.#unsentCount = 0;
     this.#resetIdle();
     this.#replication.term = term;
     const own = tracker.get(id);
@@ -97,14 +103,14 @@ export class Leader {
     state.ownAppends.add(lastLsn);
     state.uncommitted.add(lastLsn, bytes);
     if (state.options.acknowledgeEachAppend === true) this.#replication.broadcastAppend();
-    else this.#hasUnsent = true;
+    else this.#unsentCount += datas.length;
     return { ok: true, term: state.term, firstLsn, lastLsn };
   }
 
   /** Sends all proposals since the last output together, so that a follower gets one append and sends one response. */
   sendProposed(): void {
-    if (!this.#hasUnsent) return;
-    this.#hasUnsent = false;
+    if (this.#unsentCount === 0) return;
+    this.#unsentCount = 0;
     this.#replication.broadcastAllAppends();
   }
 

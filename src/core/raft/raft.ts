@@ -132,6 +132,7 @@ export class RaftCore {
       commit: log.commit,
       applied: log.applied,
       lastLsn: log.lastLsn,
+      offeredLsn: role === 'leader' ? this.#protocol.leader.offeredLsn : log.lastLsn,
       durableLsn: log.durable,
       confState: tracker.conf,
       transferee: role === 'leader' ? this.#protocol.leader.transferee : noReplica,

@@ -409,6 +409,8 @@ export interface RaftStatus {
   readonly applied: Lsn;
   /** The last entry of the log, durable or not. */
   readonly lastLsn: Lsn;
+  /** The last entry that a leader has offered to its followers. Later proposals wait for the next output. */
+  readonly offeredLsn: Lsn;
   /** The last entry that is known to be durable on this replica. */
   readonly durableLsn: Lsn;
   readonly confState: ConfState;

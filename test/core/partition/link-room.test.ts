@@ -32,6 +32,18 @@ test('a small append passes full links', () => {
   expect(roomOf(link(-5), link(-9), 1000)).toBe(Infinity);
 });
 
+test('proposals that wait for the next output do not make the followers look behind', () => {
+  let takes = true;
+  const [leader] = ledGroup({ linkTakes: () => takes });
+  const room = (): number => linkRoom(leader.core.status(), () => link(70), 5000);
+  leader.core.propose([bytes(1), bytes(1)]);
+  leader.core.propose([bytes(1)]);
+  expect(room()).toBe(70);
+  takes = false;
+  leader.takeAll();
+  expect(room()).toBe(0);
+});
+
 test('a follower that cannot help to commit does not count, however idle its link is', () => {
   expect(roomOf(link(-5), undefined, 5000, true)).toBe(0);
   expect(roomOf(link(30), undefined, 5000, true)).toBe(30);

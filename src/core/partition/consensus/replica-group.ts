@@ -348,14 +348,14 @@ export class ReplicaGroup {
  * nobody while the others are a quorum.
  */
 export function linkRoom(
-  { id, role, lastLsn, progress, confState }: RaftStatus,
+  { id, role, offeredLsn, progress, confState }: RaftStatus,
   backlogTo: (replicaId: ReplicaId) => LinkBacklog | undefined,
   bytes: number,
 ): number {
   if (role !== 'leader') return Infinity;
   const isInStep = (replica: ReplicaId): boolean =>
     replica === id ||
-    progress.some((each) => each.replica === replica && each.state === 'replicate' && each.next > lastLsn);
+    progress.some((each) => each.replica === replica && each.state === 'replicate' && each.next > offeredLsn);
   // If a link whose node is behind in other partitions counted too, the leader could commit some partitions by one
   // follower and the rest by the other. Both would then fall further behind for as long as the load lasts.
   const isLevel = (replica: ReplicaId): boolean => isInStep(replica) && backlogTo(replica)?.isCatchingUp !== true;
