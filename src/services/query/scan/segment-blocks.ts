@@ -11,7 +11,6 @@ import { GroupReader } from '../segment/group-reader.js';
 import { unreadable } from '../segment/part.js';
 import type { SegmentFile } from '../segment/segment-file.js';
 import { sourcesOfBlock } from '../segment/source-totals.js';
-import { failsBySummary } from '../segment/ruling-out.js';
 import type { WantedRecords } from '../common/wanted-records.js';
 import { manyTopics } from '../records/fields.js';
 
@@ -67,7 +66,6 @@ export class SegmentBlocks {
    * were checked
    */
   select(pipeline: QueryPipeline, period: SegmentPeriod): number[] {
-    if (failsBySummary(this.#file, this.topic, pipeline)) return [];
     const filters = this.#filters;
     const numbers: number[] = [];
     let needed: RangesNeeded | undefined;

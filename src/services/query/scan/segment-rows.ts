@@ -21,6 +21,7 @@ import { rowAttributesOf } from './row-attributes.js';
 import { setMicros, type Lines, type Reduction, type RowColumns, type WantedColumns } from './row-columns.js';
 import { scanFailureOf, SegmentBlocks, type ScanFailure } from './segment-blocks.js';
 import type { SegmentWork } from './segment-search.js';
+import { SourceFilter } from './source-verdicts.js';
 import { wantedRangesOf, WantedRecords } from '../common/wanted-records.js';
 
 export interface BlocksInput extends Pick<SegmentWork, 'segment' | 'blocks'> {
@@ -89,6 +90,7 @@ export function visitBlocks(
       const summary = summaryOf(file, blocks.topic);
       if (summary && groups.addSummary(summary, pipeline, period)) return wholeRead;
     }
+    if (fetched && input.blocks === undefined && new SourceFilter(pipeline).rulesOut(file, topic)) return wholeRead;
     const numbers = input.blocks ?? blocks.select(pipeline, period);
     fetched?.leaveIndex();
     const readBlock = (number: number): void => {

@@ -2,8 +2,10 @@
  * Remembers what a query makes of each source by its labels, because most sources are in many segments. A segment whose
  * sources all fail is then passed over without a look at its blocks.
  */
-import type { QueryPipeline } from '../common/records.js';
+import type { IndexCondition, QueryPipeline } from '../common/records.js';
+import { isHash } from '../filter/value-keys.js';
 import type { LabelSets } from '../segment/label-sets.js';
+import { clusterBytesMax } from '../segment/overview.js';
 import type { SegmentFile } from '../segment/segment-file.js';
 import { summaryOf, type Summary } from '../segment/summary.js';
 
@@ -70,16 +72,19 @@ const missesMax = 4;
 /** Rules out the segments of one task by their summaries. */
 export class SourceFilter {
   readonly #verdicts: SourceVerdicts;
+  readonly #condition: IndexCondition;
   #misses = 0;
 
   constructor(pipeline: QueryPipeline) {
+    this.#condition = pipeline.requirements.condition;
     this.#verdicts = verdictsByPipeline.get(pipeline) ?? new SourceVerdicts(pipeline.judge.bind(pipeline));
     verdictsByPipeline.set(pipeline, this.#verdicts);
   }
 
-  /** A summary in the repository would cost a request, and that of a shared file has the sources of other topics. */
+  /** The summary of a shared file has the sources of other topics. @throws SegmentUnreadable, RangesNeeded */
   rulesOut(file: SegmentFile, topic: string): boolean {
-    const summary = this.#misses < missesMax && file.isLocal && !file.hasManyTopics && summaryOf(file, topic);
+    const mayPay = file.isLocal ? this.#misses < missesMax : savesRequests(file, this.#condition);
+    const summary = mayPay && !file.hasManyTopics && summaryOf(file, topic);
     if (!summary) return false;
     const codes = this.#verdicts.of(summary);
     const fails = (source: number): boolean => codes[source] === verdictCodes.none;
@@ -89,6 +94,22 @@ export class SourceFilter {
     return this.#misses === 0;
   }
 }
+
+/**
+ * A search such as `pod:web-1` also looks for its field in the text, so the filters take up to six requests where the summary
+ * takes one. They rule out a hash or a UUID with one, and an older summary does not say which names the lines have.
+ */
+function savesRequests({ directory }: SegmentFile, condition: IndexCondition): boolean {
+  if (directory.derivedVersion < 3 || directory.summary.length > clusterBytesMax) return false;
+  const leaves = leavesOf(condition);
+  return (
+    leaves.some(({ type }) => type === 'text') &&
+    leaves.some((leaf) => leaf.type === 'value' && !isHash(leaf.value.replaceAll('-', '')))
+  );
+}
+
+const leavesOf = (condition: IndexCondition): IndexCondition[] =>
+  'parts' in condition ? condition.parts.flatMap(leavesOf) : [condition];
 
 function noted(answers: Map<string, boolean>, name: string, ask: (name: string) => boolean): boolean {
   const answer = ask(name);
