@@ -2,7 +2,7 @@
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import type { ByteRange } from '../../../lib/base/ports/segment-codec.js';
+import { SegmentUnreadable, type ByteRange } from '../../../lib/base/ports/segment-codec.js';
 import { ProtobufError } from '../../../lib/base/protobuf.js';
 import type { SearchSegment } from '../common/segments.js';
 import { readDirectory, requireName, type Directory } from './directory.js';
@@ -58,6 +58,8 @@ export function withSegmentFile<Result>(
   } catch (error) {
     // Labels and attributes are kept as a batch has them, and are read by the same code.
     const isMalformed = error instanceof ProtobufError || isLogboomError(error, 'DATA_CORRUPT');
+    // A repaired file has the same name, and must not be read with the directory of the damaged one.
+    if (isMalformed || error instanceof SegmentUnreadable) cachedDirectories.delete(segment.path);
     throw isMalformed ? unreadable((error as Error).message) : error;
   }
 }

@@ -1,5 +1,5 @@
 /** A question that labels decide costs little for each segment. */
-import { rmSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { allTime } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
@@ -12,7 +12,7 @@ import { SegmentBlocks } from '../../../../src/services/query/scan/segment-block
 import { readSegmentRows } from '../../../../src/services/query/scan/segment-rows.js';
 import { searchSegments, type SegmentsOutput } from '../../../../src/services/query/scan/segment-search.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
-import { batchOf, writeBatches, type Line } from '../segment/support.js';
+import { batchOf, writeBatches, writeLines, type Line } from '../segment/support.js';
 import { limits } from '../shard/fake-shard.js';
 
 let folder = '';
@@ -82,6 +82,41 @@ describe('a search for a pod that is gone', () => {
     expect(search(segments, '{}')).toMatchObject({ type: 'unreadable', at: 0 });
     expect(search([{ ...segments[11]!, isSealed: false }], typed)).toMatchObject({ type: 'unreadable' });
   });
+});
+
+describe.each([1, 2, 3])('a segment of derived version %d whose labels fail a search', (derivedVersion) => {
+  const labels = { pod: 'web-1', 'k8s.node': 'a', topic: 'orders' };
+
+  test.each<[query: string, line: Partial<Line>]>([
+    ['{} | field("pod")="db"', { value: 'moved pod=db, again' }],
+    ['{} | field("pod")="db"', { value: '{"pod":["web","db"]}' }],
+    ['{} | field("pod")="db"', { value: '{"pod":"db","cut":' }],
+    ['{} | field("pod")="db"', { value: '{"msg":"moved pod=db again"}' }],
+    ['{} | field("pod")="db"', { value: 'db', attributes: { _message_field: 'pod' } }],
+    ['{} | field("pod")="db"', { attributes: { pod: 'db' } }],
+    ['{} | field("pod")="5f0c9a7be1d24c38"', { value: '{"pod":"5f0c9a7be1d24c38"}' }],
+    ['{} | field("k8s.node")="b"', { value: '{"k8s":{"node":"b"}}' }],
+    ['{} | field("k8s.node")="b"', { value: '{"k8s":[{"node":"b"}]}' }],
+    ['{} | field("k8s.node")="b"', { attributes: { k8s: '[{"node":"b"}]' } }],
+    ['{} | field("topic")="users"', { value: 'topic=users' }],
+    ['{zone="eu"}', { attributes: { zone: 'eu' } }],
+    ['{detected_level="error"}', { value: 'ERROR no disk' }],
+  ])('is searched for %s in %j', (query, line) => {
+    const plain = { value: 'up', labels };
+    const before = writeLines(`${folder}/before`, [plain, plain], { derivedVersion }).segment;
+    const { segment } = writeLines(folder, [plain, { ...plain, ...line }], { derivedVersion });
+    expect(seqsOf([before], query)).toEqual([]);
+    expect(seqsOf([segment], query)).toEqual([1]);
+  });
+});
+
+test('a sealed file that had the bytes of another is searched again once it is repaired', () => {
+  const [first, second] = segmentsWith() as [SearchSegment, SearchSegment];
+  const bytes = readFileSync(first.path);
+  writeFileSync(first.path, readFileSync(second.path));
+  expect(search([first], '{}')).toMatchObject({ type: 'unreadable' });
+  writeFileSync(first.path, bytes);
+  expect(seqsOf([first], '{}')).toHaveLength(segmentRecords);
 });
 
 describe('a statement that counts by a label', () => {
