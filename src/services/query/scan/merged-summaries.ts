@@ -3,7 +3,8 @@
  * A source then costs an addition in each segment, and its group is found only once.
  */
 import { SegmentPeriod } from '../columns/period.js';
-import type { QueryPipeline } from '../common/records.js';
+import type { QueryPipeline, SeqRange, TimeRange } from '../common/records.js';
+import type { SearchSegment } from '../common/segments.js';
 import { recordsIn } from '../common/spans.js';
 import { cached } from '../pipeline/query-cache.js';
 import { withSegmentFile } from '../segment/segment-file.js';
@@ -11,12 +12,21 @@ import { noTotals } from '../segment/source-totals.js';
 import { summaryOf, type Summary } from '../segment/summary.js';
 import { pipelineOf } from './compiled.js';
 import type { RowGroups } from './inputs/row-groups.js';
-import type { Grouping, Reduction } from './row-columns.js';
+import type { Grouping, Reduction, WantedColumns } from './row-columns.js';
 import { scanFailureOf } from './segment-blocks.js';
-import type { BlocksInput, RowsInput } from './segment-rows.js';
 import { SourceVerdicts, verdictCodes } from './source-verdicts.js';
 
-type Work = Pick<BlocksInput, 'segment' | 'range'>;
+interface Work {
+  readonly segment: SearchSegment;
+  readonly range: SeqRange;
+}
+
+interface CountedQuery {
+  readonly query: string;
+  readonly topic: string;
+  readonly time: TimeRange;
+  readonly wanted: WantedColumns;
+}
 
 /** SQL sees labels and attributes as one list, so an attribute that the query asks for leaves the verdict open. */
 const sqlVerdictsOf = cached((query) => {
@@ -42,7 +52,7 @@ export class SummaryCounter {
   readonly #times: Grouping | undefined;
   #isUseful: boolean;
 
-  constructor({ query, topic, time, wanted }: RowsInput, { inputs, grouping }: Reduction, groups: RowGroups) {
+  constructor({ query, topic, time, wanted }: CountedQuery, { inputs, grouping }: Reduction, groups: RowGroups) {
     this.#topic = topic;
     this.#groups = groups;
     this.#pipeline = pipelineOf(query);
