@@ -180,9 +180,9 @@ describe('report', () => {
       .split('\n')
       .slice(2);
     expect(lines).toEqual([
-      '| append-4k-text | Logboom | none | 3 | 6,000 | 60 |  |  |  |  |  |  |  |  |  |  |  |',
-      '| append-4k-text | Logboom | zstd | 1 | 9,000 | 90 |  |  |  |  |  |  |  |  |  |  |  |',
-      '| append-4k-text | JetStream | none | 1 | 2,000 | 20 |  |  |  |  |  |  |  |  |  |  |  |',
+      '| append-4k-text | Logboom | none | 3 | 6,000 | 60 |  |  |  |  |  |  |  |  |  |  |  |  |  |',
+      '| append-4k-text | Logboom | zstd | 1 | 9,000 | 90 |  |  |  |  |  |  |  |  |  |  |  |  |  |',
+      '| append-4k-text | JetStream | none | 1 | 2,000 | 20 |  |  |  |  |  |  |  |  |  |  |  |  |  |',
     ]);
   });
 });

@@ -21,6 +21,7 @@ import type { SinkParts } from '../../../src/services/ingest/sink.js';
 import type { IngestProducer } from '../../../src/services/ingest/write.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 import { testLimits, throughApi } from '../../support/ingest.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { startTestNode } from '../../support/test-node.js';
 
 const words: Format = {
@@ -173,7 +174,9 @@ test('no body is decoded while the batches of others exceed the budget, or after
     decoded.push(Buffer.from(job.body).toString());
     return Promise.resolve(decodeTask([words]).run(job));
   };
+  const clock = new ManualClock();
   const { sink, write } = sinkOn({ call } as unknown as Api, [], {
+    environment: { ...nodeEnvironmentParts, clock, logger: noLogger, metrics: noMetrics },
     inFlightBytes: 10,
     workers: { run } as SinkParts['workers'],
   });
@@ -183,6 +186,9 @@ test('no body is decoded while the batches of others exceed the budget, or after
   const writes = [write('first', 'a'), write('second', 'b')];
   const abandoned = failureOf(sink.write(request, { signal: sender.signal }));
   writes.push(write('t', 'c'));
+  await nextTurn();
+  // The groups of all topics leave at the next tick.
+  await clock.advance(20);
   await nextTurn();
   expect(decoded).toEqual(['a', 'b']);
   sender.abort(new LogboomError('CANCELLED', 'the sender has left'));
