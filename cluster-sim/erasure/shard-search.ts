@@ -109,6 +109,7 @@ class StandInWorkers implements Workers {
     return {
       type: 'searched',
       begun: 1,
+      ruledOut: 0,
       left: [],
       missing: undefined,
       work: noSearchStats,

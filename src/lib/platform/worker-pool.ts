@@ -116,6 +116,7 @@ interface Failure {
 
 interface PoolWorker {
   readonly host: Host;
+  readonly startedMs: number;
   /** Receives the outcome of the current task, or of the worker's start. */
   onOutcome: (outcome: Outcome) => void;
   onEnded: (ending: Ending) => void;
@@ -130,7 +131,7 @@ interface PoolWorker {
 export class WorkerPool implements Workers {
   readonly #options: WorkerPoolOptions;
   readonly #workers = new Set<PoolWorker>();
-  /** The most recently used worker is taken first: its code is optimized, and the others can end. */
+  /** The oldest worker is at the end, and is taken first: its code is optimized, its caches are full, and the others can end. */
   readonly #idle: PoolWorker[] = [];
   readonly #queue = new FairQueue(1);
   readonly #demand: WorkerDemand;
@@ -281,6 +282,7 @@ export class WorkerPool implements Workers {
     }
     this.#endWhenIdle(worker);
     this.#idle.push(worker);
+    this.#idle.sort((a, b) => b.startedMs - a.startedMs);
     return result;
   }
 
@@ -293,7 +295,7 @@ export class WorkerPool implements Workers {
     const { module, heapBytes, inProcesses = false } = this.#options;
     const onMessage = (outcome: unknown): void => worker.onOutcome(outcome as Outcome);
     const host = (inProcesses ? startProcess : startThread)({ module, heapBytes, onMessage });
-    const worker: PoolWorker = { host, onOutcome() {}, onEnded() {} };
+    const worker: PoolWorker = { host, startedMs: performance.now(), onOutcome() {}, onEnded() {} };
     this.#workers.add(worker);
     void host.ended.then((ending) => {
       this.#retire(worker);

@@ -172,6 +172,14 @@ test('a second worker starts only when tasks keep waiting, and ends although sho
   process.kill(first!, 'SIGCONT');
   expect(await stuck).not.toBe(second);
 
+  // The first worker has the fuller caches, so it gets a lone task even if the second has worked last.
+  const [ofFirst, ofSecond] = [pid(), pid()];
+  process.kill(second, 'SIGSTOP');
+  await ofFirst;
+  process.kill(second, 'SIGCONT');
+  await ofSecond;
+  expect(await pid()).toBe(first);
+
   const sizes: number[] = [];
   for (let round = 0; round < 3; round += 1) {
     await vi.advanceTimersByTimeAsync(20_000);

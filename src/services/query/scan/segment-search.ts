@@ -61,6 +61,8 @@ export type SegmentsOutput =
       readonly type: 'searched';
       /** The number of `works` that the task has started. */
       readonly begun: number;
+      /** The number of those that their summaries have ruled out. */
+      readonly ruledOut: number;
       /** The remaining blocks of the last segment that was started. */
       readonly left: readonly LeftBlocks[];
       /** The ranges that must be fetched for the remaining blocks. */
@@ -99,10 +101,18 @@ export function searchSegments(input: SegmentsInput): SegmentsOutput {
     }
     begun += 1;
   }
-  return { type: 'searched', begun, left, missing: fetched?.needed?.missing, ...search.finish() };
+  return {
+    type: 'searched',
+    begun,
+    ruledOut: search.ruledOut,
+    left,
+    missing: fetched?.needed?.missing,
+    ...search.finish(),
+  };
 }
 
 class SegmentSearch {
+  ruledOut = 0;
   readonly #input: SegmentsInput;
   readonly #compiled: CompiledSearch;
   readonly #columns: ColumnPipeline;
@@ -153,6 +163,7 @@ class SegmentSearch {
     const search = (file: SegmentFile): LeftBlocks[] => {
       if (given !== undefined || !this.#sourceFilter.rulesOut(file, topic))
         return this.#searchFile(file, new SegmentBlocks(file, topic, wanted, this.#hits === undefined), given);
+      this.ruledOut += 1;
       this.#work.blocksSkipped += segment.blockCount;
       return [];
     };

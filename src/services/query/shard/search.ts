@@ -20,6 +20,11 @@ import { ShareJobs } from './share-jobs.js';
 /** The number of segments that are read from the repository at once. Their jobs mostly wait, and hold no thread then. */
 const remoteJobsMax = 32;
 const progressMs = 100;
+/**
+ * For this long, a search stays with one worker while summaries decide it. Such tasks are too short to gain from another
+ * worker, which would have to decode and judge the same sources again.
+ */
+const oneWorkerMs = 500;
 
 export class SearchPass {
   readonly #context: PassContext;
@@ -31,6 +36,7 @@ export class SearchPass {
   readonly #batches: BatchJobs;
   readonly #budget: PassBudget | undefined;
   readonly #wantsHits: boolean;
+  readonly #startedMs: number;
   #shares: ShareJobs | undefined;
   #jobs = 0;
   #shareJobs = 0;
@@ -51,6 +57,7 @@ export class SearchPass {
     const { budget } = context.caller;
     this.#budget = budget && new PassBudget(context, budget, this.#result, this.#pending);
     this.#wantsHits = context.taskInput.search.type === 'hits';
+    this.#startedMs = context.clock.monotonicMs();
   }
 
   /** @throws SegmentFailed, and as `ShardSearcher` */
@@ -135,6 +142,8 @@ export class SearchPass {
     if (isRemote && this.#wantsHits && ended === 0) return this.#jobs + this.#shareJobs + running === 0;
     if (isRemote && part.type !== 'batches')
       return running < (this.#wantsHits ? Math.min(remoteJobsMax, 2 * ended) : remoteJobsMax);
+    if (this.#segments.isDecidedBySummaries && this.#context.clock.monotonicMs() < this.#startedMs + oneWorkerMs)
+      return this.#jobs === 0;
     // There is one more job than there are threads, so that one job loads while the others are scanned.
     return this.#jobs < Math.min(this.#context.threads + 1, Math.max(1, this.#effort));
   }

@@ -27,6 +27,8 @@ type Searched = SegmentsOutput & { readonly type: 'searched' };
 export class SegmentJobs {
   /** The number of tasks on local files that have finished. */
   finished = 0;
+  /** Whether summaries have ruled out all segments of the last task. */
+  isDecidedBySummaries = false;
   readonly #context: PassContext;
   readonly #walks: MemberWalks;
   readonly #result: ResultBuilder;
@@ -67,6 +69,7 @@ export class SegmentJobs {
     if (output.type !== 'searched') return this.#replace(parts, output.at, output.type);
 
     const begun = parts.slice(0, output.begun);
+    this.isDecidedBySummaries = output.ruledOut === output.begun;
     this.#isSparse = begun.length === parts.length && output.work.blocksScanned < begun.length;
     const left = leftParts(begun.at(-1) as SegmentPart, output.left);
     if (this.#context.caller.budget !== undefined)

@@ -78,9 +78,9 @@ export class FakeShard implements LocalShard, SearchIndex {
     });
   }
 
-  searcher(workers = this.workers, threads = 2): Searcher {
+  searcher(workers = this.workers, threads = 2, clock = new ManualClock()): Searcher {
     const configuration = { query: { threads, ...limits } };
-    return new Searcher({ workers, index: this, configuration, clock: new ManualClock() });
+    return new Searcher({ workers, index: this, configuration, clock });
   }
 
   stream(): StreamView {

@@ -20,6 +20,7 @@ import { evaluateTask } from '../../../../src/services/query/metrics/tasks.js';
 import type { ScanInput } from '../../../../src/services/query/scan/batch-scan.js';
 import { unpackBatches } from '../../../../src/services/query/scan/packing.js';
 import { scanTask } from '../../../../src/services/query/scan/tasks.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { bytesOf, FakeShard, limits } from './fake-shard.js';
@@ -471,4 +472,38 @@ test('pages of a count without time to spare count each record once, although th
     expect(total).toBe(layouts[0]!.matches.length);
   });
   await fc.assert(property, { numRuns: rounds(25, 300) });
+});
+
+describe('a search that summaries decide', () => {
+  /** Returns the most tasks that ran at once. Only the oldest line is from the application `db`. */
+  async function widthOf(query: string, taskMs: number): Promise<number> {
+    const lines = linesOf(300, (seq) => ({ labels: { app: seq === 0 ? 'db' : 'web' } }));
+    const shard = new FakeShard(folder, lines, { batchRecords: 1, segmentBatches: 1, blockBytes: 1024 });
+    const clock = new ManualClock();
+    let [running, width] = [0, 0];
+    const workers: Workers = {
+      run(task, input) {
+        width = Math.max(width, ++running);
+        clock.nowMs += taskMs;
+        return shard.workers.run(task, input).finally(() => (running -= 1));
+      },
+    };
+    const { hits } = await shard
+      .searcher(workers, 2, clock)
+      .search(alone(shard, everything(shard)), hitsOf({ query }), options);
+    expect(hits).toHaveLength(1);
+    return width;
+  }
+
+  test('stays with one worker, whose caches have them', async () => {
+    expect(await widthOf('{app="db"}', 1)).toBe(1);
+  });
+
+  test('takes more workers once it has lasted long', async () => {
+    expect(await widthOf('{app="db"}', 300)).toBeGreaterThan(1);
+  });
+
+  test('holds back no search of the text', async () => {
+    expect(await widthOf('{} |= "error 0."', 1)).toBeGreaterThan(1);
+  });
 });
