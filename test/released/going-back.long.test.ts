@@ -49,6 +49,7 @@ test.runIf(isSoak).each(releases)(
         () => client.topics.update('s', { time: 'auto' }),
         () => client.cluster.giveUpSegments(1),
         () => client.topics.update('s', { protected: true }),
+        () => client.streams.create('_s'),
       ];
       await expect(callsOfLevels[featureLevel - 1]!()).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
     }
@@ -67,7 +68,7 @@ test.runIf(isSoak).each(releases)(
     await client.append('s', ['risen']);
     if (featureLevel > 1) await client.topics.update('s', { time: 'auto' });
     await client.cluster.createSnapshot(1);
-    // Later levels leave the layout of this stream alone, so 0.3.0 and 0.4.0 notice them only in the snapshot of the metadata.
+    // Later levels leave the layout of this stream alone, so 0.3.0 to 0.5.0 notice them only in the snapshot of the metadata.
     const newLayout = ['version 2', 'version 5'][featureLevel - 1];
     expect(await byRelease('restore')).toMatchObject(
       newLayout === undefined ? { code: 0 } : { code: 1, stderr: expect.stringContaining(newLayout) as string },
