@@ -142,8 +142,8 @@ export class SearchPass {
     if (isRemote && this.#wantsHits && ended === 0) return this.#jobs + this.#shareJobs + running === 0;
     if (isRemote && part.type !== 'batches')
       return running < (this.#wantsHits ? Math.min(remoteJobsMax, 2 * ended) : remoteJobsMax);
-    if (this.#segments.isDecidedBySummaries && this.#context.clock.monotonicMs() < this.#startedMs + oneWorkerMs)
-      return this.#jobs === 0;
+    const isBySummaries = part.type !== 'batches' && this.#segments.isDecidedBySummaries;
+    if (isBySummaries && this.#context.clock.monotonicMs() < this.#startedMs + oneWorkerMs) return this.#jobs === 0;
     // There is one more job than there are threads, so that one job loads while the others are scanned.
     return this.#jobs < Math.min(this.#context.threads + 1, Math.max(1, this.#effort));
   }

@@ -476,9 +476,9 @@ test('pages of a count without time to spare count each record once, although th
 
 describe('a search that summaries decide', () => {
   /** Returns the most tasks that ran at once. Only the oldest line is from the application `db`. */
-  async function widthOf(query: string, taskMs: number): Promise<number> {
+  async function widthOf(query: string, taskMs: number, states: SegmentState[] = ['whole']): Promise<number> {
     const lines = linesOf(300, (seq) => ({ labels: { app: seq === 0 ? 'db' : 'web' } }));
-    const shard = new FakeShard(folder, lines, { batchRecords: 1, segmentBatches: 1, blockBytes: 1024 });
+    const shard = new FakeShard(folder, lines, { batchRecords: 1, segmentBatches: 1, blockBytes: 1024, states });
     const clock = new ManualClock();
     let [running, width] = [0, 0];
     const workers: Workers = {
@@ -501,6 +501,10 @@ describe('a search that summaries decide', () => {
 
   test('takes more workers once it has lasted long', async () => {
     expect(await widthOf('{app="db"}', 300)).toBeGreaterThan(1);
+  });
+
+  test('holds back no scan of the records between its segments', async () => {
+    expect(await widthOf('{app="db"}', 0, ['whole', 'absent'])).toBeGreaterThan(1);
   });
 
   test('holds back no search of the text', async () => {
