@@ -24,7 +24,7 @@ RUN npm prune --omit=dev --ignore-scripts --loglevel=error \
 FROM node:24-bookworm-slim
 LABEL org.opencontainers.image.title="Logboom" \
   org.opencontainers.image.description="A replicated, partitioned log server" \
-  org.opencontainers.image.version="0.6.0-dev" \
+  org.opencontainers.image.version="0.6.0" \
   org.opencontainers.image.licenses="Apache-2.0"
 ENV NODE_ENV=production
 # The agent reads the journal through journalctl. The package makes a machine id, which would hide the host's journal.
