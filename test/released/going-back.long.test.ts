@@ -68,11 +68,9 @@ test.runIf(isSoak).each(releases)(
     await client.append('s', ['risen']);
     if (featureLevel > 1) await client.topics.update('s', { time: 'auto' });
     await client.cluster.createSnapshot(1);
-    // Later levels leave the layout of this stream alone, so 0.3.0 to 0.5.0 notice them only in the snapshot of the metadata.
-    const newLayout = ['version 2', 'version 5'][featureLevel - 1];
-    expect(await byRelease('restore')).toMatchObject(
-      newLayout === undefined ? { code: 0 } : { code: 1, stderr: expect.stringContaining(newLayout) as string },
-    );
+    // Releases from 0.3.0 on can read this stream's layout, but not the key of its receipts.
+    const unknown = ['version 2', 'version 5'][featureLevel - 1] ?? 'not part of the state, of key 1e';
+    expect(await byRelease('restore')).toMatchObject({ code: 1, stderr: expect.stringContaining(unknown) as string });
     await client.cluster.createSnapshot(0);
     expect((await byRelease('restore')).stderr).toContain('FEATURE_LEVEL_UNSUPPORTED');
     if (featureLevel > 1) expect((await byRelease('verify')).stderr).toContain('FEATURE_LEVEL_UNSUPPORTED');
