@@ -31,7 +31,7 @@ const nextBuildEdits: readonly Edit[] = [
     to: `const definitions = {
     'update-stream-2': {
         ...updateStream,
-        type: 99,
+        type: 63,
         sinceFeatureLevel: ${nextLevel},
         decode: (header) => {
             const command = updateStream.decode(header);
