@@ -5,6 +5,9 @@ import type { KnownSegment } from './history-book.js';
 export const segmentPath = ({ partitionId, id, sha256 }: KnownSegment): string =>
   `/data/partitions/${partitionId}.segments/${id}-${sha256.slice(0, 16)}.seg`;
 
+export const damageListPath = ({ partitionId }: KnownSegment): string =>
+  `/data/partitions/${partitionId}.segments/damaged`;
+
 /** Captures the partition, the id, and the ending of a file that is still being written. */
 export const segmentPaths = /\/(\d+)\.segments\/(\d+)-[0-9a-f]{16}\.seg(\.part)?$/;
 

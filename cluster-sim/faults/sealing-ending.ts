@@ -8,7 +8,7 @@ import { auditTopic, isSystemStream } from '../../src/lib/base/shards.js';
 import type { KnownBatch, KnownStream } from '../checkers/history-book.js';
 import { unmergedIn } from '../checkers/merge-checker.js';
 import { replicaOn, type SegmentChecker } from '../checkers/segment-checker.js';
-import { isOfSegments, segmentPath } from '../checkers/segment-places.js';
+import { damageListPath, isOfSegments, segmentPath } from '../checkers/segment-places.js';
 import { recordsOf } from '../clients/records.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
@@ -147,10 +147,12 @@ export class SealingEnding {
     const { cluster, segments, members } = this.#parts;
     for (const node of cluster.nodes.filter(({ isUp }) => isUp)) {
       const held = members().filter((member) => member.node === node);
-      const named = new Set(
-        held.flatMap(({ partitionId }) => segments.history.of(partitionId).segmentsAt().map(segmentPath)),
-      );
-      const orphan = node.disk.paths().find((path) => isOfSegments(path) && !named.has(path));
+      const live = held.flatMap(({ partitionId }) => segments.history.of(partitionId).segmentsAt());
+      const paths = node.disk.paths();
+      // A damaged file that waits for its eviction, as on a node whose clock is not trusted, stays in the scrub's list.
+      const damaged = live.filter((each) => paths.includes(segmentPath(each)) && !segments.hasIntactFile(node, each));
+      const named = new Set([...live.map(segmentPath), ...damaged.map(damageListPath)]);
+      const orphan = paths.find((path) => isOfSegments(path) && !named.has(path));
       if (orphan !== undefined) return `node ${node.id}: the deletion of ${orphan}`;
     }
     const object = segments.objects.orphan();
