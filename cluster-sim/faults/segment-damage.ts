@@ -31,16 +31,22 @@ export class SegmentDamage {
     this.#repeat(fileDamageEveryMs, (segment) => this.#damageFile(segment));
     // Where files may leave the disks at any time, no copy is sure to be left.
     if (tiering === undefined) this.#repeat(objectDamageEveryMs, (segment) => this.#damageObject(segment));
-    else this.#repeat(tiering.objectLossEveryMs, (segment) => this.#loseObject(segment));
+    else {
+      const lose = (segment: KnownSegment): void => this.#loseObject(segment);
+      this.#repeat(tiering.objectLossEveryMs, lose);
+      // Few segments are on no disk, and only their loss reaches readers. So they get faults of their own.
+      this.#repeat(tiering.objectLossEveryMs, lose, (segment) => soundHolders(this.#cluster, segment).length === 0);
+    }
   }
 
-  #repeat(everyMs: number, damage: (segment: KnownSegment) => void): void {
+  #repeat(everyMs: number, damage: (segment: KnownSegment) => void, isEligible = (_: KnownSegment) => true): void {
     if (everyMs === 0) return;
     this.#cluster.world.after(this.#random.exponential(everyMs), () => {
       if (!this.#cluster.faultsOn) return;
       const all = [...this.#segments.history.partitions.values()].flatMap((history) => history.segmentsAt());
-      if (all.length > 0) damage(this.#random.pick(all));
-      this.#repeat(everyMs, damage);
+      const eligible = all.filter(isEligible);
+      if (eligible.length > 0) damage(this.#random.pick(eligible));
+      this.#repeat(everyMs, damage, isEligible);
     });
   }
 
