@@ -30,6 +30,9 @@ export interface CoreDriverParts {
   readonly onFault: (error: unknown) => void;
 }
 
+/** The links learn of proposals only from the core's output, so a longer burst would pass a full link unchecked. */
+const burstBytesMax = 64 << 10;
+
 /**
  * Drains the core's output at the end of each turn of the event loop, so that proposals and messages which arrive
  * together are batched. Once the replica has stopped, the core gets no more events, and its output is not executed.
@@ -43,6 +46,8 @@ export class CoreDriver {
   };
   readonly #pumpNow = (): void => this.#pump();
   #pumpScheduled = false;
+  /** The bytes that were proposed since the last output. */
+  #burstBytes = 0;
   #isQuiet = false;
   /** The LSN of the last configuration change covered by a commit LSN that was passed to the WAL. */
   #confLsn = 0;
@@ -87,6 +92,12 @@ export class CoreDriver {
     this.#parts.atEndOfTurn(this.#pumpDue);
   }
 
+  /** Ends a large burst early: the output is taken before the proposer's next append asks the links for room. */
+  onProposed(bytes: number): void {
+    this.#burstBytes += bytes;
+    if (this.#burstBytes >= burstBytesMax) queueMicrotask(() => this.report(this.#pumpNow));
+  }
+
   /** Resolves when all pending log writes are durable, or the replica has stopped. Call only while installing. */
   settled(): Promise<void> {
     return this.#afterDurable.settled();
@@ -100,6 +111,7 @@ export class CoreDriver {
   #pump(): void {
     const { core, isInstalling } = this.#parts;
     if (isInstalling()) return;
+    this.#burstBytes = 0;
     for (let output = core.takeOutput(); output !== undefined; output = core.takeOutput()) this.#carryOut(output);
   }
 

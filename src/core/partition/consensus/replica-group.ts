@@ -240,6 +240,7 @@ export class ReplicaGroup {
   propose(command: Uint8Array): { readonly lsn: Lsn; readonly term: Term } {
     const result = this.#request(() => this.#core.propose([command]));
     if (!result.ok) throw refused(this.#partitionId, result);
+    this.#driver.onProposed(command.length);
     return { lsn: result.lastLsn, term: result.term };
   }
 
