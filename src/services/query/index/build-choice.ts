@@ -41,12 +41,16 @@ export const fileWeightMaxOf = (blockBytes: number, sealedBytes = Infinity): num
 export const finalWeightOf = (blockBytes: number, sealedBytes?: number): number =>
   fileWeightMaxOf(blockBytes, sealedBytes) / 4;
 
-/** Returns the oldest small files that together make a final one, or none. */
+/** New files make a final one before there are more than this. What retention has left of older ones may never do so. */
+const smallFilesMax = 64;
+
+/** Returns the oldest small files that together make a final one or are too many, or none. */
 export function toBeMerged<File extends { readonly segment: SearchSegment }>(
   files: readonly File[],
   finalWeight: number,
 ): File[] {
   const small = files.filter(({ segment }) => segment.weight < finalWeight);
   let weight = 0;
-  return small.slice(0, 1 + small.findIndex(({ segment }) => (weight += segment.weight) >= finalWeight));
+  const last = small.findIndex(({ segment }, at) => (weight += segment.weight) >= finalWeight || at === smallFilesMax);
+  return small.slice(0, last + 1);
 }

@@ -288,6 +288,21 @@ describe('the indexer', () => {
     expect(await bench.indexed('web')).toBe(400);
   });
 
+  it("merges what is left of many files when a neighbour's records expire", async () => {
+    const bench = new Bench(await temporaryDirectory());
+    bench.blockBytes = 2 ** 15;
+    bench.restart();
+    for (let round = 1; round <= 70; round += 1) {
+      await bench.append('kept', 1, 4);
+      await bench.append('brief', 6);
+      await bench.indexer.catchUp();
+      bench.trim('brief', 12 * round);
+      await bench.settle();
+      expect((await bench.segments('kept')).length).toBe(round <= 64 ? round : round - 64);
+    }
+    expect(await bench.indexed('kept')).toBe(140);
+  });
+
   it('gives the end of a busy stream one file a round', async () => {
     const bench = new Bench(await temporaryDirectory());
     await bench.append('web', 1);
