@@ -127,8 +127,8 @@ export function readSegmentRows(input: RowsInput): RowsOutput {
       blocksRead += 1;
       rows.push(...(reader ??= new RowsReader(file, current, groups)).read(block, filterLines));
     };
-    const counted =
-      (current.blocks === undefined && counter?.count([current, ...following.slice(followed)], untilMs)) || 0;
+    const mayCount = counter !== undefined && current.blocks === undefined;
+    const counted = mayCount ? counter.count([current, ...following.slice(followed)], untilMs) : 0;
     const output = counted > 0 ? wholeRead : visitBlocks(current, untilMs - performance.now(), visit, groups);
     if (output.type !== 'read') return output;
     followed += Math.max(0, counted - 1);

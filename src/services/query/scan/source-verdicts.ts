@@ -67,13 +67,14 @@ export class SourceVerdicts {
 /** The verdicts last as long as the compiled query does, so that each task need not find them anew. */
 const verdictsByPipeline = new WeakMap<QueryPipeline, SourceVerdicts>();
 /** A task reads no further summary when this many in a row have not ruled out their segments. */
-const missesMax = 4;
+const triesMax = 4;
 
 /** Rules out the segments of one task by their summaries. */
 export class SourceFilter {
   readonly #verdicts: SourceVerdicts;
   readonly #condition: IndexCondition;
-  #misses = 0;
+  /** The summaries of so many further local files are read, unless one of them rules out its segment. */
+  #triesLeft = triesMax;
 
   constructor(pipeline: QueryPipeline) {
     this.#condition = pipeline.requirements.condition;
@@ -81,23 +82,29 @@ export class SourceFilter {
     verdictsByPipeline.set(pipeline, this.#verdicts);
   }
 
-  /** The summary of a shared file has the sources of other topics. @throws SegmentUnreadable, RangesNeeded */
+  /** Returns true if the file's summary shows that no source passes. @throws SegmentUnreadable, RangesNeeded */
   rulesOut(file: SegmentFile, topic: string): boolean {
-    const mayPay = file.isLocal ? this.#misses < missesMax : savesRequests(file, this.#condition);
+    const mayPay = file.isLocal ? this.#triesLeft > 0 : savesRequests(file, this.#condition);
+    // The summary of a shared file has the sources of other topics too.
     const summary = mayPay && !file.hasManyTopics && summaryOf(file, topic);
     if (!summary) return false;
     const codes = this.#verdicts.of(summary);
     const fails = (source: number): boolean => codes[source] === verdictCodes.none;
     const { sources } = summary.totals;
+    if (sources.every(fails)) {
+      this.#triesLeft = triesMax;
+      return true;
+    }
     // A query that fails no source most likely does not ask for labels.
-    this.#misses = sources.every(fails) ? 0 : sources.some(fails) ? this.#misses + 1 : missesMax;
-    return this.#misses === 0;
+    this.#triesLeft = sources.some(fails) ? this.#triesLeft - 1 : 0;
+    return false;
   }
 }
 
 /**
- * A search such as `pod:web-1` also looks for its field in the text, so the filters take up to six requests where the summary
- * takes one. They rule out a hash or a UUID with one, and an older summary does not say which names the lines have.
+ * Whether to fetch the summary before the filters. A search such as `pod:web-1` also looks for its field in the text, so the
+ * filters take up to six requests where the summary takes one. The summary saves nothing for a hash or a UUID, which the
+ * filters rule out with one request, or if it is too old to say which names the lines have.
  */
 function savesRequests({ directory }: SegmentFile, condition: IndexCondition): boolean {
   if (directory.derivedVersion < 3 || directory.summary.length > clusterBytesMax) return false;

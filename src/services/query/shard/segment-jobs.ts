@@ -53,7 +53,7 @@ export class SegmentJobs {
   async searchLocal(effort: number): Promise<void> {
     // One task usually lists all sources, and a second would cost more to merge than it saves.
     const isList = this.#context.taskInput.search.type === 'sources';
-    // The other threads can take the next bundles, so segments that mostly cost less than a task are not split among them.
+    // If most segments are ruled out at once, a second task would cost more than it saves. The other threads take the next bundles.
     const staysWhole = isList || this.#isSmall || (this.#isSparse && this.#pending.frontier.hasBundle);
     const tasks = staysWhole ? 1 : Math.max(1, this.#context.threads - this.#running);
     const share = Math.ceil(this.#pending.frontier.size / tasks);

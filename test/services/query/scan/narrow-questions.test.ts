@@ -127,14 +127,23 @@ describe('a statement that counts by a label', () => {
   }
 
   /** Reads each list of segments in one task. */
-  function groupsOf(lists: SearchSegment[][], query: string, name: string, grouping: Grouping): Map<string, Group> {
+  function groupsOf(
+    lists: SearchSegment[][],
+    query: string,
+    name: string,
+    grouping: Grouping,
+    { firstSeq = 0, time = allTime } = {},
+  ): Map<string, Group> {
     const inputs = [{ kind: 'attribute', name }] as const;
     const reduction = { inputs, kept: { line: false, attributes: false }, grouping };
     const wanted = { time: true, appendTime: false, line: false, attributes: true, reduction };
     const groups = new Map<string, Group>();
     for (const list of lists) {
-      const [first, ...following] = list.map((segment) => ({ segment, range: segment }));
-      const input = { ...first!, following, query, wanted, topic: 'web', time: allTime, budgetMs: Infinity };
+      const [first, ...following] = list.map((segment) => ({
+        segment,
+        range: { fromSeq: Math.max(firstSeq, segment.fromSeq), toSeq: segment.toSeq },
+      }));
+      const input = { ...first!, following, query, wanted, topic: 'web', time, budgetMs: Infinity };
       const output = readSegmentRows(input);
       if (output.type !== 'read') throw new Error(`a segment is ${output.type}`);
       expect(output.followed).toBe(following.length);
@@ -164,6 +173,13 @@ describe('a statement that counts by a label', () => {
     });
     expect(addSummary).toHaveBeenCalledTimes(1);
     expect(addSummary.mock.calls[0]![0].totals.sources).toHaveLength(2);
+  });
+
+  test('leaves out the deleted records of the first segment, and those after the period', () => {
+    const countsOf = (limits: object): number[] =>
+      [...groupsOf([segmentsWith()], '{}', 'app', whole, limits).values()].map(({ records }) => records);
+    expect(countsOf({ firstSeq: 10 })).toEqual([235, 235]);
+    expect(countsOf({ time: { ...allTime, endNanos: BigInt(startMs + 100_000) * 1_000_000n } })).toEqual([50, 50]);
   });
 
   test.each(['{}', '{pod="pod-1-1"}', '{zone="eu"}', '{zone!="eu"}'])(
