@@ -131,6 +131,8 @@ export interface Literal {
   readonly isPlain?: true | undefined;
   /** The literal may be in the name that a sender gave a field, which the index lacks. */
   readonly mayBeInName?: boolean;
+  /** The next character is beyond ASCII, so the index has the literal's last word only as a part of a longer one. */
+  readonly goesBeyondAscii?: boolean;
   /**
    * Texts that occur with the literal, in any case. A needle that ignores the case of letters beyond ASCII has these,
    * since its bytes are only a part of it, and may be empty.

@@ -137,6 +137,8 @@ export class LetterGrams {
 export interface NeedleWord {
   /** The word, with `wordBorder` at each side where the needle shows that the text's word ends too. */
   readonly bytes: Buffer;
+  /** Whether a byte beyond ASCII follows these in the text's word. */
+  readonly goesBeyondAscii: boolean;
   readonly alphabet: number;
   /** The longer grams come first, since they rule out more. */
   readonly grams: Int32Array;
@@ -146,11 +148,14 @@ export interface NeedleWord {
 const wordsMax = 6;
 let needleGrams: LetterGrams | undefined;
 
-export function wordsOf({ bytes, phrases = [Buffer.from(bytes).toString()] }: Literal): NeedleWord[] {
+export function wordsOf(literal: Literal): NeedleWord[] {
+  const { bytes, phrases = [Buffer.from(bytes).toString()] } = literal;
+  // Other literals may be sought in a part of the line, to which a template has added the next character.
+  const endsBeyondAscii = literal.goesBeyondAscii === true && literal.reach === 'decoded';
   // A character that is cut or invalid may be any in the text.
   return phrases
     .flatMap((phrase) => phrase.split('\ufffd'))
-    .flatMap(wordsOfPhrase)
+    .flatMap((phrase) => wordsOfPhrase(phrase, endsBeyondAscii))
     .sort((a, b) => Number(hasLetters(b)) - Number(hasLetters(a)) || b.bytes.length - a.bytes.length)
     .slice(0, wordsMax);
 }
@@ -158,7 +163,7 @@ export function wordsOf({ bytes, phrases = [Buffer.from(bytes).toString()] }: Li
 export const hasLetters = ({ alphabet }: NeedleWord): boolean =>
   (alphabet & (alphabets.letters | alphabets.beyondAscii)) !== 0;
 
-function wordsOfPhrase(phrase: string): NeedleWord[] {
+function wordsOfPhrase(phrase: string, endsBeyondAscii: boolean): NeedleWord[] {
   // A dot at the edge may have a digit beyond it, and then ends no word.
   const text = phrase.replaceAll(/^\.|\.$/g, '').replaceAll(/\d/g, '0');
   const border = Buffer.of(wordBorder);
@@ -171,9 +176,11 @@ function wordsOfPhrase(phrase: string): NeedleWord[] {
     grams.addWord(word, 0, word.length);
     const before = index > 0 ? [border] : [];
     const after = index + match.length < text.length ? [border] : [];
+    const goesBeyondAscii = endsBeyondAscii && after.length === 0 && !phrase.endsWith('.');
     return {
       bytes: Buffer.concat([...before, word, ...after]),
-      alphabet: alphabetOf(word),
+      goesBeyondAscii,
+      alphabet: alphabetOf(word) | (goesBeyondAscii ? alphabets.beyondAscii : 0),
       grams: grams.grams.toSorted((a, b) => Number(a >= threeLetterGrams) - Number(b >= threeLetterGrams)),
     };
   });

@@ -27,6 +27,13 @@ function withPositions(input: PartReader, text: Buffer): WordBlocks {
   return { bytes: withOwnMemory(input), positions };
 }
 
+function placeOf({ bytes, goesBeyondAscii }: NeedleWord, text: Buffer, from: number): number {
+  let place = text.indexOf(bytes, from);
+  while (goesBeyondAscii && place >= 0 && (text[place + bytes.length] as number) < 0x80)
+    place = text.indexOf(bytes, place + 1);
+  return place;
+}
+
 export class WordList {
   readonly #file: SegmentFile;
   readonly #parts: WordListParts;
@@ -58,12 +65,12 @@ export class WordList {
     if (!this.#mayHave(word)) return found;
     this.#file.require([this.#parts.text, this.#parts.blocks]);
     const text = (this.#text ??= this.#file.indexBytes(this.#parts.text));
-    let place = text.indexOf(word.bytes);
+    let place = placeOf(word, text, 0);
     if (place < 0) return found;
     const { bytes, positions } = this.#file.decoded(this.#parts.blocks, 1.2, (all) => withPositions(all, text));
     const input = new PartReader(bytes);
     // `at` is where the word begins whose blocks come next in the input.
-    for (let at = 1; place >= 0; place = text.indexOf(word.bytes, at - 1)) {
+    for (let at = 1; place >= 0; place = placeOf(word, text, at - 1)) {
       const stride = Math.floor(place / strideBytes);
       if (stride * strideBytes > at) {
         at = stride * strideBytes;

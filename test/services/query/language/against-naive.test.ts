@@ -271,6 +271,32 @@ test('name:value reads no text, though some records lack the field and have its 
   expect([found.length, work.blocksScanned]).toEqual([1, 0]);
 });
 
+test('the index skips the blocks in which no punctuation beyond ASCII ends a pair', async () => {
+  const found = [
+    '失败，user=ann，请重试',
+    '«user=ann»',
+    String.raw`"x\uff0cuser=ann\u3002"`,
+    '，user=\x1b[1mann\x1b[0m。',
+  ];
+  const values = [...found, 'é/user=ann', '，user=anna，', '，user=ann李'];
+  const lines = values.map((value, n) => ({ value, timeNanos: 1n, attributes: { n: String(n) } }));
+  const { segment } = writeLines(await temporaryDirectory(), lines, { blockBytes: 1 });
+  expect((await inSegment(segment, 'user:ann')).found).toEqual([0, 1, 2, 3]);
+
+  const plain = Array.from({ length: 400 }, (_, n) => ({ value: n % 2 ? 'user=ann é' : 'no pair', timeNanos: 1n }));
+  const other = writeLines(await temporaryDirectory(), plain, { blockBytes: 256 }).segment;
+  expect((await inSegment(other, 'user:ann')).work.blocksScanned).toBe(0);
+});
+
+test.each(['\u0131', '\u017f', '\u212a', 'É', '。'])(
+  'a class finds %s behind a word, however it is folded',
+  async (next) => {
+    const lines = [{ value: `word${next}`, timeNanos: 1n, attributes: { n: '7' } }];
+    const { segment } = writeLines(await temporaryDirectory(), lines);
+    expect((await inSegment(segment, `{} |~ decoded "word[${next}あ-ん]"`)).found).toEqual([7]);
+  },
+);
+
 test('the index skips the blocks that lack a short number in its field', async () => {
   const lines = Array.from({ length: 400 }, (_, n) => ({ value: `é order=${4400 + n}`, timeNanos: 1n }));
   const { segment } = writeLines(await temporaryDirectory(), lines, { blockBytes: 256 });

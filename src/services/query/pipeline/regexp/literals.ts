@@ -20,6 +20,8 @@ interface Word {
    * case.
    */
   readonly isExact: boolean;
+  /** See `Literal`. */
+  readonly goesBeyondAscii?: true;
 }
 
 interface Facts {
@@ -140,11 +142,25 @@ function factsOfSequence(parts: readonly RegexpNode[], depth: number): Facts {
     const joined = facts.words && join(run, facts.words);
     if (joined === undefined) {
       hasGap = true;
-      groups.push(run, ...(facts.words === undefined ? ranked(facts.groups) : []));
+      const before = staysBeyondAscii(part) ? run.map((word): Word => ({ ...word, goesBeyondAscii: true })) : run;
+      groups.push(before, ...(facts.words === undefined ? ranked(facts.groups) : []));
     }
     run = joined ?? facts.words ?? [emptyWord];
   }
   return hasGap ? { groups: [...groups, run] } : oneOf(run);
+}
+
+/** The index folds these letters to `i`, `s` and `k`. */
+const foldedToAscii = [0x131, 0x17f, 0x212a];
+
+/** Whether the node is a class whose characters are all beyond ASCII, in the index too. */
+function staysBeyondAscii(node: RegexpNode): boolean {
+  if (operatorOf(node) === 'capture') return staysBeyondAscii(node.subs[0] as RegexpNode);
+  if (operatorOf(node) !== 'class') return false;
+  const bounds = Array.from(node.runes);
+  const has = (rune: number): boolean =>
+    bounds.some((first, at) => at % 2 === 0 && first <= rune && rune <= (bounds[at + 1] as number));
+  return bounds.every((rune) => rune >= 0x80) && !foldedToAscii.some(has);
 }
 
 function join(firsts: readonly Word[], seconds: readonly Word[]): Word[] | undefined {
@@ -199,5 +215,6 @@ function literalOfWord(word: Word): Literal {
   const text = searchablePart(word);
   const hasCase = word.ignoresCase && /[a-z]/i.test(text);
   const literal = { bytes: Buffer.from(hasCase ? text.toLowerCase() : text), ignoresCase: hasCase };
-  return text === word.text ? literal : { ...literal, phrases: phrasesOf(word) };
+  if (text !== word.text) return { ...literal, phrases: phrasesOf(word) };
+  return word.goesBeyondAscii ? { ...literal, goesBeyondAscii: true } : literal;
 }
