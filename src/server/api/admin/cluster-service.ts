@@ -13,7 +13,7 @@ import { leaderOf } from '../diagnosis/reports.js';
 import { rollbackCause } from '../diagnosis/rollback-findings.js';
 import type { AppendRates, RollbackStatus } from '../../cluster/for-admin.js';
 import type { Sealing } from '../../../core/sealing/sealing.js';
-import type { ReplicaStatus, ReplicaVerification } from '../../../core/partition/index.js';
+import type { ReplicaStatus } from '../../../core/partition/index.js';
 import type { WalStats } from '../../../core/wal/index.js';
 import type { Configuration } from '../../config/index.js';
 import { metadataPartition } from '../../cluster/index.js';
@@ -31,7 +31,7 @@ import { methods } from '../../../lib/proto/methods.js';
 
 export type DiskForecast = messages.DiskForecast;
 
-/** The node's current report about itself. */
+/** The node's current report about itself. Its fields are sent as those of the message `Node` with the same names. */
 export interface NodeFacts {
   readonly identity: NodeIdentity;
   readonly clusterId: string;
@@ -118,55 +118,18 @@ export class ClusterMethods {
   }
 
   #describeSelf(isForClients: boolean): Description {
-    const { configuration, router, nodeFacts, others } = this.#parts;
+    const { configuration, nodeFacts, others } = this.#parts;
     const facts = nodeFacts();
-    let streamCount = 0;
-    for (const replica of router.replicas()) streamCount += streamCountOf(replica);
-    const { limits } = configuration;
+    const { limits, zone } = configuration;
     const { identity, name, version, advertisedAddresses } = facts;
     const { nodeId: id, incarnation } = identity;
-    const { zone } = configuration;
+    const forClients = { id, name, zone, version, advertisedAddresses, incarnation };
     return {
       clusterId: facts.clusterId,
-      nodes: [
-        isForClients
-          ? { id, name, zone, version, advertisedAddresses, incarnation }
-          : {
-              id: facts.identity.nodeId,
-              name: facts.name,
-              zone: configuration.zone,
-              version: facts.version,
-              advertisedAddresses: facts.advertisedAddresses,
-              incarnation: facts.identity.incarnation,
-              startedUnixMs: facts.startedUnixMs,
-              clockUnixMs: facts.clockUnixMs,
-              clockCorrectionMs: facts.clockCorrectionMs,
-              retentionPausedMs: facts.retentionPausedMs,
-              dataDirectory: facts.dataDirectory,
-              diskFreeBytes: facts.diskFreeBytes,
-              diskForecast: facts.diskForecast,
-              diskShareProblem: facts.diskShareProblem && shareCause(facts.diskShareProblem),
-              walBytes: facts.walStats.bytes,
-              walSegments: facts.walStats.segments,
-              streamCount,
-              state: facts.problem?.message ?? 'ok',
-              problem: facts.problem,
-              repositoryProblem:
-                facts.repositoryProblem ?? (streamCount === 0 ? facts.repositoryProblemIfEmpty : undefined),
-              lacksRepository: configuration.snapshots.repository === '',
-              repositorySharesDisk: facts.repositorySharesDisk || undefined,
-              certificateProblems: facts.certificateProblems,
-              disconnectedPeers: facts.disconnectedPeers,
-              rollback: facts.rollback && rollbackCause(facts.rollback),
-              unfitCauses: this.#parts.unfitCausesOf(id),
-              load: this.#parts.appendRates(),
-              memoryRssBytes: facts.memoryRssBytes,
-              divergedStates: this.#parts.partitions.storage?.listDivergedStates() ?? [],
-            },
-      ],
+      nodes: [isForClients ? forClients : { ...forClients, ...this.#forOperators(facts) }],
       tableVersion: others.tableVersion,
       featureLevel: this.#parts.featureLevel(),
-      answeredBy: facts.identity.nodeId,
+      answeredBy: id,
       leaders: this.#partitionIds.flatMap((partitionId) => this.#leaderOf(partitionId)),
       limits: {
         recordBytes: limits.recordBytes,
@@ -178,6 +141,27 @@ export class ClusterMethods {
         labels: this.#labelLimits(),
         checkpoints: this.#checkpointLimits(),
       },
+    };
+  }
+
+  #forOperators({ identity, walStats, repositoryProblemIfEmpty, ...facts }: NodeFacts): Omit<NodeMessage, 'id'> {
+    const { configuration, router, partitions } = this.#parts;
+    let streamCount = 0;
+    for (const replica of router.replicas()) streamCount += streamCountOf(replica);
+    return {
+      ...facts,
+      diskShareProblem: facts.diskShareProblem && shareCause(facts.diskShareProblem),
+      walBytes: walStats.bytes,
+      walSegments: walStats.segments,
+      streamCount,
+      state: facts.problem?.message ?? 'ok',
+      repositoryProblem: facts.repositoryProblem ?? (streamCount === 0 ? repositoryProblemIfEmpty : undefined),
+      lacksRepository: configuration.snapshots.repository === '',
+      repositorySharesDisk: facts.repositorySharesDisk || undefined,
+      rollback: facts.rollback && rollbackCause(facts.rollback),
+      unfitCauses: this.#parts.unfitCausesOf(identity.nodeId),
+      load: this.#parts.appendRates(),
+      divergedStates: partitions.storage?.listDivergedStates() ?? [],
     };
   }
 
@@ -215,10 +199,8 @@ export class ClusterMethods {
     const own = await this.#ownPartitions();
     const { others } = this.#parts;
     if (context.isForwarded) return metadataApart(own);
-    const found = new Map(
-      [metadataPartition, ...this.#partitionIds].map((id) => [id as number, own.find((one) => one.id === id)]),
-    );
-    const partitions = new Map([...found].map(([id, one]) => [id, one ?? this.#partitionWithout(id)]));
+    const ownOf = (id: number): PartitionMessage => own.find((one) => one.id === id) ?? this.#partitionWithout(id);
+    const partitions = new Map([metadataPartition, ...this.#partitionIds].map((id: number) => [id, ownOf(id)]));
     const answers = await others.ask(methods.ListPartitions, context);
     for (const asked of answers) {
       for (const { id, replicas, streamCount, leaderNode = 0 } of partitionsOf(asked, others)) {
@@ -321,10 +303,10 @@ export class ClusterMethods {
       void writing.run(() =>
         sink.write({ totalBytes, ...done, done: false }).catch((error: unknown) => void (failure = error)),
       );
-    const outcome = await replica.verify(onProgress, signal);
+    const { damaged, ...outcome } = await replica.verify(onProgress, signal);
     await writing.running;
     if (signal.aborted || failure !== undefined) throw signal.reason ?? failure;
-    await sink.write({ ...outcomeMessage(outcome), totalBytes: outcome.bytes, appliedLsn: outcome.appliedLsn });
+    await sink.write({ ...outcome, totalBytes: outcome.bytes, done: true, damaged: damaged.slice(0, damagedMax) });
   }
 }
 
@@ -428,42 +410,16 @@ function ifReadable<Value>(read: () => Value): Value | undefined {
   }
 }
 
-function outcomeMessage({
-  values,
-  bytes,
-  segments,
-  digest,
-  damaged,
-}: ReplicaVerification): Init<messages.VerifyPartitionResponse> {
-  return { values, bytes, segments, done: true, digest, damaged: damaged.slice(0, damagedMax) };
-}
-
+/** The fields of the status that need no conversion have the names of the message's. */
 async function replicaMessage(replica: ShownReplica): Promise<ReplicaMessage> {
   const { status } = replica;
   return {
-    replicaId: status.replicaId,
-    nodeId: status.nodeId,
-    role: status.role,
-    term: status.term,
-    firstLsn: status.firstLsn,
-    durableLsn: status.durableLsn,
-    commitLsn: status.commitLsn,
-    appliedLsn: status.appliedLsn,
-    persistedLsn: status.persistedLsn,
-    ...(status.archivedLsn === undefined ? {} : { archivedLsn: status.archivedLsn }),
-    trimPoint: status.trimPoint,
-    trimMode: status.trimMode,
-    trimHeldBecause: status.trimHeldBecause,
-    trimHolds: status.trimHolds,
+    ...status,
     stateHash: formatStateHash(status.stateHash),
-    dirtyBytes: status.dirtyBytes,
     // A replica whose store is closed or being reopened has no size to report, and status must show it all the same.
     storeBytes: await replica.storeBytes().catch(() => 0),
     fault: status.fault ?? '',
     corruption: (await replica.findCorruption()) ?? '',
-    groupTrimPoint: status.groupTrimPoint,
-    archivedManifest: status.archivedManifest,
-    snapshotFailure: status.snapshotFailure,
     ...unarchivedMessage(status),
     measuredLags: Object.fromEntries(status.lags.map(({ replicaId, ...lag }) => [replicaId, lag])),
     snapshot: status.snapshot && progressMessage(status.snapshot.lsn, status.snapshot.progress),
