@@ -138,7 +138,7 @@ export const anyReplica: Route<OfPartition> = (services, name, local, request) =
     : partitionLeader({ isIdempotent: true })(services, name, local, request);
 
 export const namedNode: Route<{ readonly node: number }> = ({ toNode }, name, local, { node }) =>
-  toNode(node, methods[name].path, local);
+  toNode(node, name, local);
 
 export const metadataLeader =
   (how: Forwarded): Route<unknown> =>

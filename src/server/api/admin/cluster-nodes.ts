@@ -6,7 +6,8 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { RemoteCalls } from '../forwarding/remote-calls.js';
 import type { CallContext, UnaryMethod } from '../common/context.js';
 import type { Cause } from '../../../lib/proto/generated/logboom/v1/cluster.js';
-import type { Method } from '../../../lib/proto/methods.js';
+import type { Method, MethodName } from '../../../lib/proto/methods.js';
+import { forwardedCall } from '../forwarding/forwarding.js';
 
 /** A healthy node responds within milliseconds, and a slow one must not delay the reports of the others. */
 const timeoutMs = 1000;
@@ -117,7 +118,7 @@ export class ClusterNodes {
 
 type Encoded = UnaryMethod<Buffer, Buffer>;
 
-export type RouteToNode = (node: number, path: string, local: Encoded) => Encoded;
+export type RouteToNode = (node: number, name: MethodName, local: Encoded) => Encoded;
 
 /**
  * Sends a call to the node that its request names.
@@ -125,14 +126,11 @@ export type RouteToNode = (node: number, path: string, local: Encoded) => Encode
  * The routed methods must be idempotent.
  */
 export function routeToNode(nodeId: () => NodeId, nodes: ClusterNodes, remote: RemoteCalls): RouteToNode {
-  return (node, path, local) => async (request, context) => {
+  return (node, name, local) => async (request, context) => {
     if (node === nodeId()) return local(request, context);
     if (context.isForwarded) throw new LogboomError('NODE_NOT_FOUND', `this is not node ${node}`, { facts: { node } });
-    const { signal, deadlineUnixMs, authorization } = context;
-    const call = { path, partitionId: metadataPartition, isIdempotent: true, outlivesLeadership: true };
-    return callNode(nodes, { node }, (to) =>
-      remote.unary(to, { ...call, signal, deadlineUnixMs, authorization }, request),
-    );
+    const call = forwardedCall({ name, isIdempotent: true, outlivesLeadership: true }, metadataPartition, context);
+    return callNode(nodes, { node }, (to) => remote.unary(to, call, request));
   };
 }
 

@@ -5,7 +5,7 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
 import type { Leaders, RemoteNode } from '../../cluster/index.js';
-import type { ForwardedCall, RemoteCalls } from '../forwarding/remote-calls.js';
+import type { RemoteCalls } from '../forwarding/remote-calls.js';
 import { callNode, type ClusterNodes } from './cluster-nodes.js';
 import type { CallContext, MessageSink, StreamMethod } from '../common/context.js';
 import type { Init } from '../../../lib/proto/codec.js';
@@ -14,6 +14,7 @@ import type {
   VerifyPartitionResponse,
 } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { methods } from '../../../lib/proto/methods.js';
+import { forwardedCall } from '../forwarding/forwarding.js';
 
 /** A Buffer is a message of another node, passed on as it came. */
 type VerifyMessage = Init<VerifyPartitionResponse> | Buffer;
@@ -72,18 +73,11 @@ export class VerifyMethod {
     sink: MessageSink<VerifyMessage>,
     context: CallContext,
   ): Promise<void> {
-    const { signal, deadlineUnixMs } = context;
-    const call: ForwardedCall = {
-      path: methods.VerifyPartition.path,
-      partitionId: asPartitionId(request.partition),
-      isIdempotent: true,
-      // A named replica is read regardless of changes of leadership.
-      outlivesLeadership: request.node !== 0,
-      signal,
-      deadlineUnixMs,
-      authorization: context.authorization,
-    };
-    return this.#parts.remote.stream(node, call, methods.VerifyPartition.request.encode(request), sink);
+    const { name, request: codec } = methods.VerifyPartition;
+    // A named replica is read regardless of changes of leadership.
+    const method = { name, isIdempotent: true, outlivesLeadership: request.node !== 0 };
+    const call = forwardedCall(method, asPartitionId(request.partition), context);
+    return this.#parts.remote.stream(node, call, codec.encode(request), sink);
   }
 }
 

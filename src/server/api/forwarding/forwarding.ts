@@ -235,11 +235,11 @@ export class Forwarding {
   }
 }
 
-function forwardedCall(
+export function forwardedCall(
   { name, isIdempotent, outlivesLeadership = false, isLasting = false }: ForwardedMethod,
   partitionId: PartitionId,
   context: CallContext,
-  signal: AbortSignal,
+  signal = context.signal,
 ): ForwardedCall {
   const { deadlineUnixMs, authorization } = context;
   return {

@@ -120,12 +120,7 @@ export class RoutedAppends implements SessionAppends {
   }
 }
 
-interface ArrivedAppendsParts {
-  readonly leaders: Pick<Leaders, 'routeOf' | 'arrived'>;
-  readonly clock: Clock;
-  readonly partitionOf: (stream: string) => PartitionId;
-  readonly publicError: (error: unknown) => LogboomError;
-}
+type ArrivedAppendsParts = Pick<RoutedAppendsParts, 'leaders' | 'clock' | 'partitionOf' | 'publicError'>;
 
 /**
  * Session appends that another node forwarded. They are executed here or rejected, but only once this node serves as
@@ -170,11 +165,7 @@ export class ArrivedAppends implements SessionAppends {
 
 const path = '/logboom.v1.StreamService/AppendSession';
 
-interface UpstreamParts {
-  readonly remote: RemoteCalls;
-  readonly authorization: string | undefined;
-  readonly areOwn?: boolean | undefined;
-}
+type UpstreamParts = Pick<RoutedAppendsParts, 'remote' | 'authorization' | 'areOwn'>;
 
 interface Pending {
   readonly requestId: Uint8Array;

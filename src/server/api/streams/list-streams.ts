@@ -9,6 +9,7 @@ import type { ListStreamsRequest, ListStreamsResponse } from '../../../lib/proto
 import { methods } from '../../../lib/proto/methods.js';
 import type { CallContext, UnaryMethod } from '../common/context.js';
 import type { RemoteCalls } from '../forwarding/remote-calls.js';
+import { forwardedCall } from '../forwarding/forwarding.js';
 
 export interface ListedStreams {
   readonly streams: readonly { readonly replica: StreamsReplica; readonly stream: StreamView }[];
@@ -121,58 +122,39 @@ export function allStreams(parts: AllStreamsParts): ListStreams {
     if (context.staleView) return own;
     const elsewhere = context.isForwarded ? [] : parts.elsewhere().filter((id) => isPartitionRequested(id, request));
     if (elsewhere.length === 0) return own;
-    const asked = new Map<number, Promise<ListStreamsResponse>>();
-    const others = await Promise.all(elsewhere.map((id) => askLeader(parts, { id, request, context, asked })));
+    const others = await Promise.all(elsewhere.map(leaderAsker(parts, request, context)));
     return merged([own, ...others], request, parts.crc32);
   };
 }
 
-interface Question {
-  readonly id: PartitionId;
-  readonly request: ListStreamsRequest;
-  readonly context: CallContext;
-  /** The request to each node, keyed by node id. One response covers all of that node's partitions. */
-  readonly asked: Map<number, Promise<ListStreamsResponse>>;
-}
-
-function askLeader(parts: AllStreamsParts, { id, request, context, asked }: Question): Promise<ListStreamsResponse> {
-  const { leaders, local } = parts;
-  const { signal } = context;
-  return leaders.run(
-    id,
-    { signal, isForwarded: false },
-    {
-      local: () => local(request, context),
-      remote: (node) => {
-        const answer = asked.get(node.nodeId) ?? askNode(parts, node, id, { request, context });
-        asked.set(node.nodeId, answer);
-        // A failed request is forgotten, so that a retry sends a new one.
-        answer.catch(() => asked.delete(node.nodeId));
-        return answer;
-      },
-    },
-  );
-}
-
-async function askNode(
-  { remote }: AllStreamsParts,
-  node: RemoteNode,
-  partitionId: PartitionId,
-  { request, context }: Pick<Question, 'request' | 'context'>,
-): Promise<ListStreamsResponse> {
-  const { path, request: requestCodec, response } = methods.ListStreams;
-  const { signal, deadlineUnixMs, authorization } = context;
-  // The node responds for all of its partitions, whoever leads this one meanwhile.
-  const call = {
-    path,
-    partitionId,
-    isIdempotent: true,
-    outlivesLeadership: true,
-    signal,
-    deadlineUnixMs,
-    authorization,
+/** Returns a function that asks a partition's leader. Each node is asked once, because it lists all its partitions. */
+function leaderAsker(
+  { leaders, remote, local }: AllStreamsParts,
+  request: ListStreamsRequest,
+  context: CallContext,
+): (id: PartitionId) => Promise<ListStreamsResponse> {
+  const { name, request: requestCodec, response } = methods.ListStreams;
+  const asked = new Map<number, Promise<ListStreamsResponse>>();
+  const askNode = async (node: RemoteNode, id: PartitionId): Promise<ListStreamsResponse> => {
+    // The node responds for all of its partitions, whoever leads this one meanwhile.
+    const call = forwardedCall({ name, isIdempotent: true, outlivesLeadership: true }, id, context);
+    return response.decode(await remote.unary(node, call, requestCodec.encode(request)));
   };
-  return response.decode(await remote.unary(node, call, requestCodec.encode(request)));
+  return (id) =>
+    leaders.run(
+      id,
+      { signal: context.signal, isForwarded: false },
+      {
+        local: () => local(request, context),
+        remote: (node) => {
+          const answer = asked.get(node.nodeId) ?? askNode(node, id);
+          asked.set(node.nodeId, answer);
+          // A failed request is forgotten, so that a retry sends a new one.
+          answer.catch(() => asked.delete(node.nodeId));
+          return answer;
+        },
+      },
+    );
 }
 
 /** Each page holds the first names of its node, so the first of all of them are the first of the cluster. */
