@@ -3,6 +3,7 @@ import { ProtobufWriter } from '../../../lib/base/protobuf.js';
 import { errorRegistry, type LogboomError } from '../../../lib/base/errors.js';
 import { boundedFacts, boundedText } from '../../../lib/proto/status.js';
 import type { AppendedResult, ContextPage, Page, PageSlice } from '../../../core/streams/index.js';
+import { asBuffer } from '../../../lib/base/byte-buffer.js';
 
 /** The fields of an AppendResponse. */
 export type AppendAnswer = AppendedResult & { readonly throttleMs?: number };
@@ -11,12 +12,6 @@ const durabilityQuorumSynced = 1;
 /** Every response to a read has this field. */
 const appliedLsnField = 15;
 const pageEnd = { limit: 1, stream: 2 } as const;
-
-/** Wraps the bytes in the Buffer that grpc-js needs, without copying them. */
-function toBuffer(writer: ProtobufWriter): Buffer {
-  const bytes = writer.finish();
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
 
 function appendResponse(result: AppendAnswer): ProtobufWriter {
   const writer = new ProtobufWriter()
@@ -31,7 +26,7 @@ function appendResponse(result: AppendAnswer): ProtobufWriter {
 }
 
 export function encodeAppendResponse(result: AppendAnswer): Buffer {
-  return toBuffer(appendResponse(result));
+  return asBuffer(appendResponse(result).finish());
 }
 
 /** `requestId` is the varint of the request, which goes back as it came. */
@@ -59,7 +54,7 @@ function withRequestId(requestId: Uint8Array, rest: ProtobufWriter): Buffer {
 export function encodeAppendSessionAnswers(answers: readonly Uint8Array[]): Buffer {
   const writer = new ProtobufWriter();
   for (const answer of answers) writer.bytes(4, answer);
-  return toBuffer(writer);
+  return asBuffer(writer.finish());
 }
 
 /**
@@ -110,7 +105,7 @@ export function encodeReadResponse(page: Page, appliedLsn: number): Buffer {
     .uint64(6, page.stream.nextSeq)
     .uint64(7, page.stream.epoch)
     .uint64(appliedLsnField, appliedLsn);
-  return toBuffer(withTopicShards(writer, page));
+  return asBuffer(withTopicShards(writer, page).finish());
 }
 
 export function encodeTailResponse(page: Page, appliedLsn: number): Buffer {
@@ -121,7 +116,7 @@ export function encodeTailResponse(page: Page, appliedLsn: number): Buffer {
     .uint64(5, page.stream.nextSeq)
     .uint64(6, page.stream.epoch)
     .uint64(appliedLsnField, appliedLsn);
-  return toBuffer(withTopicShards(writer, page));
+  return asBuffer(withTopicShards(writer, page).finish());
 }
 
 export function encodeGetContextResponse(page: ContextPage, appliedLsn: number): Buffer {
@@ -134,5 +129,5 @@ export function encodeGetContextResponse(page: ContextPage, appliedLsn: number):
     .uint64(7, page.stream.nextSeq)
     .uint64(8, page.stream.epoch)
     .uint64(appliedLsnField, appliedLsn);
-  return toBuffer(writer);
+  return asBuffer(writer.finish());
 }
