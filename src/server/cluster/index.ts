@@ -6,6 +6,6 @@ export { metadataPartition, type NodeManager } from './common/replicas.js';
 export { becomingWaitMs, isSameRoute, lateResponseMs, leaderWaitMs } from './leadership/leaders.js';
 export type { LeaderRoute, Leaders, RemoteNode } from './leadership/leaders.js';
 export type { PeerCalls } from './peers/cluster-links.js';
-export { decodeMessage, encodeMessage, serveJsonCall, type JsonCall } from './peers/json-call.js';
+export { decodeMessage, encodeMessage, serveJsonCall, type JsonCall, type JsonMethod } from './peers/json-call.js';
 export { agreedValue, comparedSettings, type SettingsReport, type SettingValue } from './settings/compared-settings.js';
 export type { AgreedSettings } from './settings/settings-comparison.js';

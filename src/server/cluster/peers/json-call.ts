@@ -4,14 +4,13 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { PeerCalls } from './cluster-links.js';
 
-const requestBytesMax = 4096;
-
 export interface JsonMethod<Request, Answer> {
   readonly name: string;
   readonly request: z.ZodType<Request>;
   readonly answer: z.ZodType<Answer>;
   readonly timeoutMs?: number;
-  readonly handle: (request: Request, from: NodeId) => Promise<Answer>;
+  readonly requestBytesMax?: number;
+  readonly handle: (request: Request, from: NodeId, signal: AbortSignal) => Promise<Answer>;
 }
 
 export type JsonCall<Request, Answer> = (to: NodeId, request: Request) => Promise<Answer>;
@@ -19,14 +18,14 @@ export type JsonCall<Request, Answer> = (to: NodeId, request: Request) => Promis
 /** Serves the method on this node, and returns the function that calls it on another. */
 export function serveJsonCall<Request, Answer>(
   peers: PeerCalls,
-  { name, request, answer, timeoutMs, handle }: JsonMethod<Request, Answer>,
+  { name, request, answer, timeoutMs, requestBytesMax = 4096, handle }: JsonMethod<Request, Answer>,
 ): JsonCall<Request, Answer> {
   peers.handle(name, {
     kind: 'unary',
     access: 'members',
     requestBytesMax,
-    handle: async (bytes, { hello }) =>
-      encodeMessage(await handle(decodeMessage(name, request, bytes), hello.nodeId as NodeId)),
+    handle: async (bytes, { hello, signal }) =>
+      encodeMessage(await handle(decodeMessage(name, request, bytes), hello.nodeId as NodeId, signal)),
   });
   return async (to, message) =>
     decodeMessage(name, answer, await peers.call(to, name, encodeMessage(message), timeoutMs));
