@@ -162,6 +162,7 @@ export class ClusterMember {
     });
     const view = new ClusterView({ nodeId, replicas, links, installation, leadership });
     const proposals = new MetadataProposals({ clock, nodeId, view, replicas, links });
+    const common = { environment, clock, nodeId, enrollment, view, replicas, links, proposals, signal };
     this.#links = links;
     this.#clocks = clocks;
     this.enrollment = enrollment;
@@ -171,50 +172,30 @@ export class ClusterMember {
     this.leaders = new Leaders(leadership.routingView(view), clock);
     this.partitions = partitionsOf(view, replicas);
     this.kafkaAddresses = new ListenerAddresses('kafka', links, clock);
-    this.settings = new SettingsComparison({ clock, configuration, nodeId, view, links });
+    this.settings = new SettingsComparison({ ...common, configuration });
     this.#tables = new TableFollower({
-      environment,
-      enrollment,
-      view,
-      links,
-      replicas,
+      ...common,
       joinAddresses: configuration.cluster.join,
       onTable: (state) => {
         this.#scaleOut.onTable();
         this.#replicaReconciler?.follow(state);
       },
       onFatal,
-      signal,
     });
 
     const hasRepository = configuration.snapshots.repository !== '';
     const { linkServerName: sharedName, electionTimeoutMs } = configuration.cluster;
     const scaleOut = new ScaleOut({ clock, logger, view, replicas, hasRepository });
-    const joins = new JoinHandler({ clock, nodeId, view, enrollment, proposals, links, sharedName, scaleOut });
+    const joins = new JoinHandler({ ...common, sharedName, scaleOut });
     this.#scaleOut = scaleOut;
     this.#joins = joins;
 
-    this.#groupReconciler = new GroupReconciler({ environment, electionTimeoutMs, view, replicas, proposals });
-    this.rollback = new RollbackGuard({
-      environment,
-      nodeId,
-      directory,
-      view,
-      replicas,
-      links,
-      gossip: leadership.gossip,
-      leaders: this.leaders,
-      proposals,
-      signal,
-    });
-    this.#rebuilder = new Rebuilder({ environment, replicas, proposals });
+    this.#groupReconciler = new GroupReconciler({ ...common, electionTimeoutMs });
+    this.rollback = new RollbackGuard({ ...common, directory, gossip: leadership.gossip, leaders: this.leaders });
+    this.#rebuilder = new Rebuilder(common);
     this.#controller = new PlacementController({
-      environment,
-      nodeId,
+      ...common,
       featureLevel: self.featureLevel,
-      view,
-      proposals,
-      links,
       joins,
       leadership,
       leaders: this.leaders,

@@ -40,16 +40,6 @@ export function decodeBody<Value>(schema: z.ZodType<Value>, bytes: Uint8Array, w
   }
 }
 
-/** @param own this node's current state, which must include a record only once that is durable */
-export function formationHandler(own: () => FormationState): CallMethod {
-  return {
-    kind: 'unary',
-    access: 'open',
-    requestBytesMax: 1024,
-    handle: async () => encodeBody(own()),
-  };
-}
-
 /** @throws LogboomError LINK_CORRUPT, like every decoder here */
 export const decodeFormationState = (response: Uint8Array): FormationState =>
   decodeBody(stateSchema, response, "node's formation state");
@@ -71,7 +61,6 @@ export function promiseHandler(
   };
 }
 
-export const encodePromiseRequest = (listed: readonly ListedNode[]): Uint8Array => encodeBody({ listed });
 export const decodePromiseResponse = (response: Uint8Array): string | undefined =>
   decodeBody(promiseResponseSchema, response, 'formation promise response').because;
 
@@ -87,7 +76,6 @@ export function initHandler(
   };
 }
 
-export const encodeInitRequest = (chosen: readonly number[]): Uint8Array => encodeBody({ chosen });
 export const decodeInitOutcome = (response: Uint8Array): InitOutcome =>
   decodeBody(outcomeSchema, response, 'cluster init response');
 

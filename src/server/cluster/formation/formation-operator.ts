@@ -2,7 +2,6 @@
  * The operator's client for cluster formation. With one node's configuration, it polls the listed nodes and asks for a
  * cluster to be formed from some of them.
  */
-import { messageOf } from '../../../lib/base/errors.js';
 import { noLogger } from '../../../lib/base/ports/logger.js';
 import { noMetrics } from '../../../lib/base/ports/metrics.js';
 import { supportedFeatureLevel } from '../../../core/metadata/index.js';
@@ -13,7 +12,7 @@ import { NodeSecurity } from '../../auth/node-security.js';
 import {
   decodeFormationState,
   decodeInitOutcome,
-  encodeInitRequest,
+  encodeBody,
   formationMethod,
   initMethod,
   nodeAddress,
@@ -21,6 +20,7 @@ import {
 } from './formation-call.js';
 import type { Configuration, ListedNode } from '../../config/index.js';
 import type { FormationResponse } from './formation-verdict.js';
+import { askAll } from './formation.js';
 
 const pollTimeoutMs = 2000;
 /** The timeout allows for the founder's two rounds of calls to the other nodes, each of which may run into its timeout. */
@@ -62,17 +62,11 @@ export class FormationOperator {
 
   /** Returns the state of each listed node, in list order. */
   poll(): Promise<FormationResponse[]> {
-    return Promise.all(
-      this.#listed.map(async (node): Promise<FormationResponse> => {
-        const options = { timeoutMs: pollTimeoutMs };
-        const address = nodeAddress(node.linkAddress);
-        try {
-          const response = await this.#links.callAt(address, formationMethod, new Uint8Array(0), options);
-          return { node, state: decodeFormationState(response) };
-        } catch (error) {
-          return { node, failure: messageOf(error) };
-        }
-      }),
+    const options = { timeoutMs: pollTimeoutMs };
+    return askAll(this.#listed, async ({ linkAddress }) =>
+      decodeFormationState(
+        await this.#links.callAt(nodeAddress(linkAddress), formationMethod, new Uint8Array(0), options),
+      ),
     );
   }
 
@@ -84,7 +78,7 @@ export class FormationOperator {
   async init({ linkAddress }: ListedNode, chosen: readonly number[]): Promise<InitOutcome> {
     const options = { timeoutMs: initTimeoutMs };
     return decodeInitOutcome(
-      await this.#links.callAt(nodeAddress(linkAddress), initMethod, encodeInitRequest(chosen), options),
+      await this.#links.callAt(nodeAddress(linkAddress), initMethod, encodeBody({ chosen }), options),
     );
   }
 

@@ -46,7 +46,7 @@ import type { ListedNode } from '../../config/index.js';
 import { FormationPromise } from './formation-promise.js';
 import {
   decodePromiseResponse,
-  encodePromiseRequest,
+  encodeBody,
   initHandler,
   initMethod,
   InitRequests,
@@ -85,10 +85,11 @@ export interface FormationParts {
 export async function joinFormation(parts: FormationParts): Promise<FormationRecord | 'join'> {
   const { environment, directory, own, inits, signal } = parts;
   const { clock, logger } = environment;
+  const others = own.listed.filter(({ id }) => id !== own.self.id);
   let loggedMs = Number.NEGATIVE_INFINITY;
   while (!signal.aborted) {
     const init = inits.next();
-    let verdict = judgeFormation(own, await askAll(parts), init?.chosen);
+    let verdict = judgeFormation(own, await askAll(others, parts.ask), init?.chosen);
     if (verdict.type === 'form') {
       const because = await promiseProblem(parts, verdict.members);
       if (because !== undefined) verdict = { type: 'wait', because };
@@ -139,10 +140,9 @@ async function promiseProblem(
     : `node ${self} is waiting for node ${promise.promisedTo} to form the cluster`;
 }
 
-function askAll({ own, ask }: FormationParts): Promise<FormationResponse[]> {
-  const others = own.listed.filter(({ id }) => id !== own.self.id);
+export function askAll(nodes: readonly ListedNode[], ask: FormationParts['ask']): Promise<FormationResponse[]> {
   return Promise.all(
-    others.map(async (node): Promise<FormationResponse> => {
+    nodes.map(async (node): Promise<FormationResponse> => {
       try {
         return { node, state: await ask(node) };
       } catch (error) {
@@ -230,7 +230,7 @@ export class FormationHost {
       ask: (node) => links.askFormation(node),
       promise,
       askPromise: async ({ linkAddress }) =>
-        decodePromiseResponse(await links.callAt(linkAddress, promiseMethod, encodePromiseRequest(listed))),
+        decodePromiseResponse(await links.callAt(linkAddress, promiseMethod, encodeBody({ listed }))),
       inits: this.#inits,
       ...choices,
       signal,

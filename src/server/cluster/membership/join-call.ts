@@ -1,6 +1,6 @@
 /** The call with which a node that belongs to no cluster asks to join. */
 import * as z from 'zod';
-import { formationRecordSchema, nodeDescriptionSchema, type FormationRecord } from '../common/formation-record.js';
+import { formationRecordSchema, nodeDescriptionSchema } from '../common/formation-record.js';
 import type { NodeDescription } from '../../../core/metadata/index.js';
 import { decodeBody, encodeBody } from '../formation/formation-call.js';
 
@@ -24,8 +24,7 @@ const responseSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('welcome'), record: formationRecordSchema }),
   z.object({ type: z.literal('wait'), because: z.string() }),
 ]);
-export type JoinResponse =
-  { readonly type: 'welcome'; readonly record: FormationRecord } | { readonly type: 'wait'; readonly because: string };
+export type JoinResponse = z.infer<typeof responseSchema>;
 
 export const encodeJoinRequest = (node: NodeDescription, trust: JoinTrust = 'certificate'): Uint8Array =>
   encodeBody({ node, trust });

@@ -1,13 +1,14 @@
 /** The membership of the cluster, as the admin API sees and changes it. */
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
-import type { AppliedResult, ClusterState, MetadataCommand, NodeView } from '../../../core/metadata/index.js';
+import type { AppliedResult, ClusterState, MetadataCommand } from '../../../core/metadata/index.js';
+import type { PendingJoin } from './join-handler.js';
 
 /** The authoritative view of the members, on the metadata leader. */
 export interface MembershipAdmin {
   /** @throws LogboomError NOT_LEADER */
   readonly state: () => ClusterState;
   /** Nodes that have asked to join and have not been admitted. */
-  readonly pending: () => readonly PendingSketch[];
+  readonly pending: () => readonly PendingJoin[];
   /** Returns the reason why a group's reconciliation is waiting, or an empty string. */
   readonly waitReason: (partitionId: PartitionId) => string;
   readonly hasStrictZones: () => boolean;
@@ -23,10 +24,4 @@ export interface MembershipAdmin {
   readonly beforeFork: () => Promise<void>;
   /** Tries to end the epochs of the streams that lack records of this node's diverged state. It works on any node. */
   readonly reportLostEntries: (name: string) => Promise<boolean>;
-}
-
-interface PendingSketch {
-  readonly node: Pick<NodeView, 'id' | 'name' | 'linkAddress' | 'incarnation'>;
-  readonly kind: 'add' | 'replace' | 'none';
-  readonly because: string;
 }

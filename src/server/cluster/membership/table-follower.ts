@@ -20,10 +20,16 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ClusterView } from '../common/cluster-view.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
 import type { Enrollment } from './enrollment.js';
+import { viewOf } from '../../../lib/base/byte-buffer.js';
 
 /** A removed node keeps running for this long, so that others can take over its leaderships. */
 const removedGraceMs = 5000;
 const confirmMs = 1000;
+export const tableMethod = 'cluster-table';
+const checkEveryMs = 1000;
+/** Ask occasionally even if the view is not stale, because a node may never see the entry that removed it. */
+const checksPerAsk = 5;
+const versionBytes = 8;
 
 export interface TableFollowerParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
@@ -44,25 +50,20 @@ export class TableFollower {
   /** Resolves after the first call of `onTable`. */
   readonly known: Promise<void>;
   readonly #parts: TableFollowerParts;
-  readonly #exchange: TableExchange;
+  readonly #rounds: PeriodicTask;
   #onKnown: () => void = () => {};
   #unwatch: (() => void) | undefined;
   #metadata: MetadataReplica | undefined;
   #isRemoved = false;
+  #checks = 0;
+  /** Whether any node has responded since the start. */
+  #wasAnswered = false;
 
   constructor(parts: TableFollowerParts) {
     this.#parts = parts;
-    const { environment, view, links, joinAddresses } = parts;
+    const { environment, view, links } = parts;
     this.known = new Promise((resolve) => (this.#onKnown = resolve));
-    this.#exchange = new TableExchange({
-      environment,
-      view,
-      knownVersion: () => this.#knownVersion,
-      addresses: () => [...links.addresses, ...joinAddresses],
-      ask: (address, request) => links.callAt(address, tableMethod, request),
-      onTable: (state) => this.#takeFetched(state),
-      onRemoved: (error) => this.#onRemoved(error),
-    });
+    this.#rounds = new PeriodicTask(environment.clock, checkEveryMs, (signal) => this.#check(signal));
     links.handle(tableMethod, tableHandler(view));
   }
 
@@ -76,16 +77,16 @@ export class TableFollower {
    * since.
    */
   get isUnconfirmed(): boolean {
-    return this.#parts.view.isStale && !this.#exchange.wasAnswered;
+    return this.#parts.view.isStale && !this.#wasAnswered;
   }
 
   /** Begins to ask other nodes for their tables. */
   run(): void {
-    this.#exchange.run();
+    this.#rounds.run();
   }
 
   stop(): Promise<void> {
-    return this.#exchange.stop();
+    return this.#rounds.stop();
   }
 
   /** Follows the tables of this node's metadata replica, starting with the current one, until `unwatch`. */
@@ -102,6 +103,37 @@ export class TableFollower {
   unwatch(): void {
     this.#unwatch?.();
     this.#metadata = undefined;
+  }
+
+  /**
+   * Fetches the cluster metadata from other nodes when this node's own replica cannot supply the newest version: there is
+   * no replica, it has stopped, or the group has moved to nodes that this one does not know. Each known node responds
+   * with the version that it has. Every version was committed, so a response is wrong only if the metadata has lost entries.
+   */
+  async #check(signal: AbortSignal): Promise<void> {
+    const { environment, view, links, joinAddresses } = this.#parts;
+    const known = [...links.addresses, ...joinAddresses];
+    this.#checks += 1;
+    if (view.isStale) {
+      await Promise.all(known.map((address) => this.#askAt(address, signal)));
+    } else if (this.#checks % checksPerAsk === 0 && known.length > 0) {
+      await this.#askAt(known[environment.random.nextUint32() % known.length] as string, signal);
+    }
+  }
+
+  async #askAt(address: string, signal: AbortSignal): Promise<void> {
+    const { environment, links } = this.#parts;
+    const request = new Uint8Array(versionBytes);
+    viewOf(request).setBigUint64(0, BigInt(this.#knownVersion));
+    try {
+      const response = await links.callAt(address, tableMethod, request);
+      if (response.length > 0 && !signal.aborted) await this.#takeFetched(decodePartitionTable(response));
+      this.#wasAnswered = true;
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      if (error.reason === 'NODE_REMOVED') this.#onRemoved(error);
+      else environment.logger.debug('cluster metadata request failed', { address, error });
+    }
   }
 
   /** A table that is ahead of a linearizable read comes from lost entries. Following it could delete live replicas. */
@@ -170,13 +202,6 @@ function removedError(nodeId: NodeId): LogboomError {
   return new LogboomError('NODE_REMOVED', `node ${nodeId} was removed from the cluster`, { facts: { node: nodeId } });
 }
 
-export const tableMethod = 'cluster-table';
-
-const checkEveryMs = 1000;
-/** Ask occasionally even if the view is not stale, because a node may never see the entry that removed it. */
-const checksPerAsk = 5;
-const versionBytes = 8;
-
 /** Responds with this node's table if it is newer than the caller's, otherwise with nothing. */
 function tableHandler(view: Pick<ClusterView, 'state'>): CallMethod {
   return {
@@ -190,74 +215,3 @@ function tableHandler(view: Pick<ClusterView, 'state'>): CallMethod {
     },
   };
 }
-
-interface TableExchangeParts {
-  readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
-  readonly view: Pick<ClusterView, 'isStale'>;
-  /** Only a table with a higher version is fetched. */
-  readonly knownVersion: () => number;
-  /** The peer addresses of other nodes, as `HOST:PORT`. They may be outdated. */
-  readonly addresses: () => readonly string[];
-  readonly ask: (address: string, request: Uint8Array) => Promise<Uint8Array>;
-  readonly onTable: (state: ClusterState) => Promise<void> | void;
-  /** This is called when a peer reports that this node was removed. */
-  readonly onRemoved: (error: LogboomError) => void;
-}
-
-/**
- * Fetches the cluster metadata from other nodes when this node's own replica cannot supply the newest version: there is
- * no replica, it has stopped, or the group has moved to nodes that this one does not know. Each known node responds
- * with the version that it has. Every version was committed, so a response is wrong only if the metadata has lost entries.
- */
-class TableExchange {
-  readonly #parts: TableExchangeParts;
-  readonly #rounds: PeriodicTask;
-  #checks = 0;
-  #wasAnswered = false;
-
-  constructor(parts: TableExchangeParts) {
-    this.#parts = parts;
-    this.#rounds = new PeriodicTask(parts.environment.clock, checkEveryMs, (signal) => this.#check(signal));
-  }
-
-  /** Whether any node has responded since the start. */
-  get wasAnswered(): boolean {
-    return this.#wasAnswered;
-  }
-
-  run(): void {
-    this.#rounds.run();
-  }
-
-  stop(): Promise<void> {
-    return this.#rounds.stop();
-  }
-
-  async #check(signal: AbortSignal): Promise<void> {
-    const { environment, view, addresses } = this.#parts;
-    const known = addresses();
-    this.#checks += 1;
-    if (view.isStale) {
-      await Promise.all(known.map((address) => this.#askAt(address, signal)));
-    } else if (this.#checks % checksPerAsk === 0 && known.length > 0) {
-      await this.#askAt(known[environment.random.nextUint32() % known.length] as string, signal);
-    }
-  }
-
-  async #askAt(address: string, signal: AbortSignal): Promise<void> {
-    const { ask, knownVersion, onTable, onRemoved, environment } = this.#parts;
-    const request = new Uint8Array(versionBytes);
-    viewOf(request).setBigUint64(0, BigInt(knownVersion()));
-    try {
-      const response = await ask(address, request);
-      if (response.length > 0 && !signal.aborted) await onTable(decodePartitionTable(response));
-      this.#wasAnswered = true;
-    } catch (error) {
-      if (!isLogboomError(error)) throw error;
-      if (error.reason === 'NODE_REMOVED') onRemoved(error);
-      else environment.logger.debug('cluster metadata request failed', { address, error });
-    }
-  }
-}
-
-const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);

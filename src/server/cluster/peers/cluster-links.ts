@@ -1,7 +1,7 @@
 /** A member's peer connections: admits peers, routes Raft messages to nodes, and checks their senders. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { linkListenAddress, type Configuration, type ListedNode } from '../../config/index.js';
-import { decodeFormationState, formationHandler, formationMethod, nodeAddress } from '../formation/formation-call.js';
+import { decodeFormationState, encodeBody, formationMethod, nodeAddress } from '../formation/formation-call.js';
 import { memberOf, recordedNodes, type FormationRecord } from '../common/formation-record.js';
 import { PeerAddresses } from './peer-addresses.js';
 import { ReplicaDirectory } from '../common/replica-directory.js';
@@ -80,10 +80,14 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
       ...(tls === undefined ? {} : { tls }),
     });
     parts.security.onLinkRenewal(() => this.#links.renewTls());
-    this.#links.handle(
-      formationMethod,
-      formationHandler(() => ({ ...parts.formationState(), record: this.#record, connectedAt: this.#connectedAt })),
-    );
+    this.#links.handle(formationMethod, {
+      kind: 'unary',
+      access: 'open',
+      requestBytesMax: 1024,
+      // The state must include a record only once that is durable.
+      handle: async () =>
+        encodeBody({ ...parts.formationState(), record: this.#record, connectedAt: this.#connectedAt }),
+    });
     this.#links.handle(
       peerSnapshotMethod,
       peerSnapshotHandler(() => this.#manager),

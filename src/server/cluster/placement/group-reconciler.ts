@@ -2,7 +2,7 @@
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { nextReconcileStep, placementReports } from '../../../core/metadata/index.js';
-import type { PartitionView, ReconcileStep, ActualConfiguration, GroupStatus } from '../../../core/metadata/index.js';
+import type { PartitionView, ReconcileStep, GroupStatus } from '../../../core/metadata/index.js';
 import { TransferPauses } from '../leadership/transfer-pauses.js';
 import { asLsn, type PartitionId, type ReplicaId, type Term, type Lsn } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -119,7 +119,7 @@ export class GroupReconciler {
     this.#groups.set(partitionId, group);
     group.activity.observe(raftStatus, nowMs);
     if (desired === undefined) return false;
-    const actual = actualConfiguration(raftStatus, replica.highestReplicaId);
+    const actual = { ...raftStatus.confState, highestReplicaId: replica.highestReplicaId };
     const facts = { ...groupStatus(raftStatus, group.activity, nowMs), declined: this.#pauses.of(partitionId) };
     const step = nextReconcileStep(desired, actual, facts);
     group.waitsFor = step.type === 'wait' ? step : undefined;
@@ -296,11 +296,4 @@ function groupStatus(status: RaftStatus, activity: MemberActivity, nowMs: number
     healthy: new Set([id, ...healthy.map(({ replica }) => replica)]),
     caughtUp: new Set([id, ...caughtUp.map(({ replica }) => replica)]),
   };
-}
-
-function actualConfiguration(
-  { confState }: Pick<RaftStatus, 'confState'>,
-  highestReplicaId: number,
-): ActualConfiguration {
-  return { ...confState, highestReplicaId };
 }
