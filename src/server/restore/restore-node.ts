@@ -137,7 +137,7 @@ export async function restoreNode(
     // The node may have been restored into another directory since the interruption.
     if (begun !== undefined) await checkClaim(repository, held, options.signal);
     await options.onPlan?.(held.plan, begun !== undefined);
-    await new NodeRestore({ environment, repository, configuration, options, directory, held }).run();
+    await fill(environment, repository, configuration, options, directory, held);
     return held.plan;
   } finally {
     await lock.release();
@@ -285,90 +285,71 @@ function sizingOf(
   return adjust?.(sizing) ?? sizing;
 }
 
-class NodeRestore {
-  readonly #environment: Environment;
-  readonly #repository: SnapshotRepository;
-  readonly #options: RestoreOptions;
-  readonly #directory: string;
-  readonly #held: Held;
-  readonly #sizing: Pick<ReturnType<typeof partitionManagerOptions>, 'storeProvider' | 'storeSizes' | 'wal' | 'space'>;
-
-  constructor(parts: {
-    readonly environment: Environment;
-    readonly repository: SnapshotRepository;
-    readonly configuration: Configuration;
-    readonly options: RestoreOptions;
-    readonly directory: string;
-    readonly held: Held;
-  }) {
-    this.#environment = parts.environment;
-    this.#repository = parts.repository;
-    this.#options = parts.options;
-    this.#directory = parts.directory;
-    this.#held = parts.held;
-    this.#sizing = sizingOf(parts.environment, parts.configuration, parts.options, parts.directory);
+async function fill(
+  environment: Environment,
+  repository: SnapshotRepository,
+  configuration: Configuration,
+  options: RestoreOptions,
+  directory: string,
+  held: Held,
+): Promise<void> {
+  const { plan, nodeId } = held;
+  const { signal, allowMissing, onProgress, onRestored } = options;
+  const { disk } = environment;
+  const sizing = sizingOf(environment, configuration, options, directory);
+  await repository.writeDocument(plan.clusterId, restorePlanName, encodePlan(plan), { signal });
+  if (!(await disk.exists(`${directory}/partitions`))) {
+    checkSpace(plan, nodeId, directory, await disk.freeBytes(directory));
+    await disk.makeDirectory(`${directory}/partitions`);
   }
-
-  async run(): Promise<void> {
-    const { plan, nodeId } = this.#held;
-    const { signal, allowMissing, onProgress, onRestored } = this.#options;
-    const { disk } = this.#environment;
-    const directory = this.#directory;
-    await this.#repository.writeDocument(plan.clusterId, restorePlanName, encodePlan(plan), { signal });
-    if (!(await disk.exists(`${directory}/partitions`))) {
-      checkSpace(plan, nodeId, directory, await disk.freeBytes(directory));
-      await disk.makeDirectory(`${directory}/partitions`);
+  await disk.syncDirectory(directory);
+  const logs: RestoredLog[] = [];
+  const bytesTotal = ownSnapshots(plan, nodeId).reduce((sum, { bytes }) => sum + bytes, 0);
+  let bytesBefore = 0;
+  for (const partition of plan.partitions) {
+    const { id, snapshot } = partition;
+    const placement = placementOf(plan, nodeId, id);
+    if (placement === undefined || snapshot === undefined) {
+      await onRestored?.({ ...partition, streams: undefined });
+      continue;
     }
-    await disk.syncDirectory(directory);
-    const logs: RestoredLog[] = [];
-    const bytesTotal = ownSnapshots(plan, nodeId).reduce((sum, { bytes }) => sum + bytes, 0);
-    let bytesBefore = 0;
-    for (const partition of plan.partitions) {
-      const { id, snapshot } = partition;
-      const placement = placementOf(plan, nodeId, id);
-      if (placement === undefined || snapshot === undefined) {
-        await onRestored?.({ ...partition, streams: undefined });
-        continue;
-      }
-      const { start, streams, lost } = await restorePartition({
-        environment: this.#environment,
-        repository: this.#repository,
-        plan,
-        nodeId,
-        placement,
-        snapshot,
-        directory: `${directory}/partitions/${id}`,
-        sizing: this.#sizing,
-        // A node of release 0.3.0 may have followed a plan without this field, and it has stored no verdict.
-        allowMissing: plan.allowMissing !== undefined && (plan.allowMissing || allowMissing),
-        signal,
-        onProgress: (bytesDone) => onProgress?.({ bytesDone: bytesBefore + bytesDone, bytesTotal }),
-      });
-      bytesBefore += snapshot.bytes;
-      logs.push({ partitionId: id, replicaId: placement.replicaId, start });
-      const losses = lost.length > 0 && { lost, lostObjects: lost.map(({ object }) => object) };
-      await onRestored?.({ ...partition, streams, ...losses });
-    }
-    signal.throwIfAborted();
-    await beginLogs(this.#environment, this.#sizing.wal ?? {}, `${directory}/wal`, logs);
-    await claim(this.#repository, this.#held, signal);
-    await writeFormationRecord(this.#environment, directory, formationRecordOf(plan));
-    await this.#writeIdentity();
-  }
-
-  /** Writes node.json, which makes the directory usable by a node. */
-  async #writeIdentity(): Promise<void> {
-    const { plan, nodeId } = this.#held;
-    const planned = plan.nodes.find(({ id }) => id === nodeId);
-    assert(planned !== undefined, () => `the plan of cluster ${plan.clusterId} has no node ${nodeId}`);
-    await writeIdentity(this.#environment, this.#directory, {
-      clusterId: undefined,
+    const { start, streams, lost } = await restorePartition({
+      environment,
+      repository,
+      plan,
       nodeId,
-      incarnation: planned.incarnation,
-      partitionCount: plan.partitionCount,
-      createdUnixMs: Math.floor(this.#environment.clock.wallMs()),
+      placement,
+      snapshot,
+      directory: `${directory}/partitions/${id}`,
+      sizing,
+      // A node of release 0.3.0 may have followed a plan without this field, and it has stored no verdict.
+      allowMissing: plan.allowMissing !== undefined && (plan.allowMissing || allowMissing),
+      signal,
+      onProgress: (bytesDone) => onProgress?.({ bytesDone: bytesBefore + bytesDone, bytesTotal }),
     });
+    bytesBefore += snapshot.bytes;
+    logs.push({ partitionId: id, replicaId: placement.replicaId, start });
+    const losses = lost.length > 0 && { lost, lostObjects: lost.map(({ object }) => object) };
+    await onRestored?.({ ...partition, streams, ...losses });
   }
+  signal.throwIfAborted();
+  await beginLogs(environment, sizing.wal ?? {}, `${directory}/wal`, logs);
+  await claim(repository, held, signal);
+  await writeFormationRecord(environment, directory, formationRecordOf(plan));
+  await writeNodeFile(environment, directory, held);
+}
+
+/** Writes node.json, which makes the directory usable by a node. */
+async function writeNodeFile(environment: Environment, directory: string, { plan, nodeId }: Held): Promise<void> {
+  const planned = plan.nodes.find(({ id }) => id === nodeId);
+  assert(planned !== undefined, () => `the plan of cluster ${plan.clusterId} has no node ${nodeId}`);
+  await writeIdentity(environment, directory, {
+    clusterId: undefined,
+    nodeId,
+    incarnation: planned.incarnation,
+    partitionCount: plan.partitionCount,
+    createdUnixMs: Math.floor(environment.clock.wallMs()),
+  });
 }
 
 /**
