@@ -1,6 +1,6 @@
 /** The settings of cluster membership, peer connections and elections. */
 import { minuteMs, secondMs } from '../../lib/base/units.js';
-import { addresses, durationMs, file, flag, listedNodes, optionalInteger, text } from './setting-kinds.js';
+import { addresses, durationMs, file, flag, integer, listedNodes, optional, text } from './setting-kinds.js';
 
 export const clusterSettings = {
   cluster: {
@@ -31,8 +31,7 @@ export const clusterSettings = {
       description:
         'Listen address for peer connections (links) between nodes. A non-loopback address requires cluster.linkCertificateFile.',
     }),
-    linkPort: optionalInteger({
-      default: undefined,
+    linkPort: optional(integer, {
       min: 1,
       max: 65_535,
       defaultText: 'port + 2',
@@ -49,8 +48,7 @@ export const clusterSettings = {
       defaultText: 'the host of each node in cluster.nodes',
       description: "Name to expect in every node's peer certificate, instead of that node's host.",
     }),
-    replicationFactor: optionalInteger({
-      default: undefined,
+    replicationFactor: optional(integer, {
       min: 1,
       max: 7,
       defaultText: '3, or the number of nodes when that is less',
@@ -70,8 +68,7 @@ export const clusterSettings = {
       description:
         'Time without a leader heartbeat before a follower starts an election. Randomized between one and two times this value.',
     }),
-    leaseDriftBound: optionalInteger({
-      default: undefined,
+    leaseDriftBound: optional(integer, {
       min: 2,
       max: 4,
       defaultText: 'none: a quorum confirms every read',

@@ -1,6 +1,6 @@
 /** The settings of the protocol listeners, and of the ingest path and the worker threads that they share. */
 import { gib, kib, mib, minuteMs, secondMs } from '../../lib/base/units.js';
-import { bytes, durationMs, file, flag, flagOrAuto, integer, optionalInteger, text } from './setting-kinds.js';
+import { bytes, durationMs, file, flag, flagOrAuto, integer, optional, text } from './setting-kinds.js';
 import type { Setting } from './setting-kinds.js';
 
 /** The default port of each listener, as an offset from the gRPC port. */
@@ -22,8 +22,7 @@ function addressSettings(name: ListenerName, what: string): AddressSettings {
       description: `Enables the listener for ${what}. With auto, which "logboom dev" uses, the node skips the listener if its port is in use or it would not be secured.`,
     }),
     host: text({ default: '', defaultText: 'host', description: `Address to listen on for ${what}.` }),
-    port: optionalInteger({
-      default: undefined,
+    port: optional(integer, {
       min: 0,
       max: 65_535,
       defaultText: `port + ${listenerPortOffsets[name]}`,

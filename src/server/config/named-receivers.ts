@@ -1,7 +1,7 @@
 /** The setting `alerts.receivers`. Any of its values may be a secret, so no message quotes one. */
 import { parse } from 'yaml';
 import * as z from 'zod';
-import { httpHeaders, type Setting } from './setting-kinds.js';
+import { httpHeaders, refuse, type Setting } from './setting-kinds.js';
 
 const types = ['slack', 'teams', 'pagerduty', 'webhook'] as const;
 
@@ -67,20 +67,19 @@ function mapOf(raw: unknown): unknown {
 
 export function namedReceivers(description: string): Setting<NamedReceivers> {
   const schema = z.unknown().transform((raw, context): NamedReceivers => {
-    const refuse = (message: string): never => {
-      context.addIssue({ code: 'custom', message });
-      return z.NEVER;
-    };
     const map = z.record(z.string(), z.unknown()).safeParse(mapOf(raw)).data;
     if (map === undefined)
-      return refuse('is not a map from names to receivers, such as {ops: {type: slack, url: URL}}');
-    if (Object.keys(map).length > receiversMax) return refuse(`has more than ${receiversMax} receivers`);
+      return refuse(context, 'is not a map from names to receivers, such as {ops: {type: slack, url: URL}}');
+    if (Object.keys(map).length > receiversMax) return refuse(context, `has more than ${receiversMax} receivers`);
     const receivers: [string, NamedReceiver][] = [];
     for (const [name, given] of Object.entries(map)) {
       if (!/^[a-z\d][\w.-]{0,63}$/i.test(name))
-        return refuse(`has a receiver ${receivers.length + 1} whose name is not 1 to 64 letters, digits, _, . and -`);
+        return refuse(
+          context,
+          `has a receiver ${receivers.length + 1} whose name is not 1 to 64 letters, digits, _, . and -`,
+        );
       const receiver = receiverOf(given);
-      if (typeof receiver === 'string') return refuse(`is wrong for the receiver ${name}: ${receiver}`);
+      if (typeof receiver === 'string') return refuse(context, `is wrong for the receiver ${name}: ${receiver}`);
       receivers.push([name, receiver]);
     }
     return Object.fromEntries(receivers);

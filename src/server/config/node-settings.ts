@@ -1,18 +1,7 @@
 /** The settings of the node itself: its identity, addresses, resources, gRPC connections, shutdown and own log. */
 import { dayMs, mib, minuteMs, secondMs, tib } from '../../lib/base/units.js';
 import { memoryBytesMin } from './sizing.js';
-import {
-  addresses,
-  bytes,
-  durationMs,
-  file,
-  flag,
-  integer,
-  oneOf,
-  optionalBytes,
-  optionalInteger,
-  text,
-} from './setting-kinds.js';
+import { addresses, bytes, durationMs, file, flag, integer, oneOf, optional, text } from './setting-kinds.js';
 import { logFileLimits, rotationInterval, rotationIntervalRule } from '../../lib/own-logs/limits.js';
 
 export const nodeSettings = {
@@ -54,8 +43,7 @@ export const nodeSettings = {
     description:
       'Listen address for metrics and health checks. This listener is never encrypted; for a non-loopback address, see security.allowInsecureListen.',
   }),
-  httpPort: optionalInteger({
-    default: undefined,
+  httpPort: optional(integer, {
     min: 0,
     max: 65_535,
     defaultText: 'port + 1',
@@ -72,8 +60,7 @@ export const nodeSettings = {
     max: 1024,
     description: 'Number of partitions that hold streams. Fixed when the data directory is created.',
   }),
-  memoryBytes: optionalBytes({
-    default: undefined,
+  memoryBytes: optional(bytes, {
     min: memoryBytesMin,
     max: 64 * tib,
     defaultText: "the container's limit",

@@ -26,7 +26,22 @@ interface Common<Value> {
   readonly defaultText?: string;
 }
 
+interface Bounded extends Common<number> {
+  readonly min: number;
+  readonly max: number;
+}
+
 const scalar = z.union([z.string(), z.number(), z.boolean()]);
+
+/** The items of a list, which may also be written as one text with commas. */
+const list = z
+  .union([scalar, z.array(scalar).max(64)])
+  .transform((raw) => (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim()));
+
+export function refuse(context: z.RefinementCtx, message: string): never {
+  context.addIssue({ code: 'custom', message });
+  return z.NEVER;
+}
 
 function parsed<Value>(
   parse: (raw: string | number | boolean) => Value | undefined,
@@ -35,41 +50,24 @@ function parsed<Value>(
   return scalar.transform((raw, context): Value => {
     const value = parse(raw);
     if (value !== undefined) return value;
-    context.addIssue({ code: 'custom', message: `is not ${expected}` });
-    return z.NEVER;
+    return refuse(context, `is not ${expected}`);
   });
-}
-
-function within(min: number, max: number, format: (value: number) => string): z.ZodType<number, number> {
-  return z.number().superRefine((value, context) => {
-    if (value < min) context.addIssue({ code: 'custom', message: `is below the minimum of ${format(min)}` });
-    if (value > max) context.addIssue({ code: 'custom', message: `is above the maximum of ${format(max)}` });
-  });
-}
-
-function numeric(
-  parse: (raw: string) => Quantity,
-  min: number,
-  max: number,
-  format: (value: number) => string,
-): z.ZodType<number> {
-  return scalar
-    .transform((raw, context): number => {
-      const value = parse(String(raw));
-      if (typeof value === 'number') return value;
-      context.addIssue({ code: 'custom', message: value.problem });
-      return z.NEVER;
-    })
-    .pipe(within(min, max, format));
 }
 
 function quantity(
   form: string,
   parse: (raw: string) => Quantity,
   format: (value: number) => string,
-  options: Common<number> & { min: number; max: number },
+  options: Bounded,
 ): Setting<number> {
-  const schema = numeric(parse, options.min, options.max, format);
+  const { min, max } = options;
+  const schema = scalar.transform((raw, context): number => {
+    const value = parse(String(raw));
+    if (typeof value !== 'number') return refuse(context, value.problem);
+    if (value < min) return refuse(context, `is below the minimum of ${format(min)}`);
+    if (value > max) return refuse(context, `is above the maximum of ${format(max)}`);
+    return value;
+  });
   return make(form, schema, options, options.defaultText ?? format(options.default));
 }
 
@@ -89,19 +87,11 @@ function parseInteger(raw: string): Quantity {
 }
 
 /** Defines a count or an id. */
-export function integer(options: Common<number> & { min: number; max: number }): Setting<number> {
+export function integer(options: Bounded): Setting<number> {
   return quantity('number', parseInteger, String, options);
 }
 
-/** Defines a count or a port that is derived from other settings while it is not set. */
-export function optionalInteger(
-  options: Common<number | undefined> & { min: number; max: number; defaultText: string },
-): Setting<number | undefined> {
-  const schema = numeric(parseInteger, options.min, options.max, String);
-  return make<number | undefined>('number', schema, options, options.defaultText);
-}
-
-export function bytes(options: Common<number> & { min: number; max: number; multipleOf?: number }): Setting<number> {
+export function bytes(options: Bounded & { multipleOf?: number }): Setting<number> {
   const { multipleOf = 1 } = options;
   const setting = quantity('size', parseBytes, formatExactBytes, options);
   if (multipleOf === 1) return setting;
@@ -111,22 +101,16 @@ export function bytes(options: Common<number> & { min: number; max: number; mult
   return { ...setting, schema };
 }
 
-export function optionalBytes(
-  options: Common<number | undefined> & { min: number; max: number; defaultText: string },
-): Setting<number | undefined> {
-  const schema = numeric(parseBytes, options.min, options.max, formatExactBytes);
-  return make<number | undefined>('size', schema, options, options.defaultText);
-}
-
-export function durationMs(options: Common<number> & { min: number; max: number }): Setting<number> {
+export function durationMs(options: Bounded): Setting<number> {
   return quantity('duration', (raw) => parseDurationMs(raw, 'ms'), formatDurationMs, options);
 }
 
-export function optionalDurationMs(
-  options: Common<number | undefined> & { min: number; max: number; defaultText: string },
+/** Defines a number that is derived from other settings while it is not set. */
+export function optional(
+  kind: (options: Bounded) => Setting<number>,
+  options: Required<Omit<Bounded, 'default'>>,
 ): Setting<number | undefined> {
-  const schema = numeric((raw) => parseDurationMs(raw, 'ms'), options.min, options.max, formatDurationMs);
-  return make<number | undefined>('duration', schema, options, options.defaultText);
+  return { ...kind({ ...options, default: options.min }), default: undefined };
 }
 
 export function flag(options: Common<boolean>): Setting<boolean> {
@@ -180,37 +164,31 @@ export function someOf<const Value extends string>(
   values: readonly Value[],
   options: Common<readonly Value[]>,
 ): Setting<readonly Value[]> {
-  const schema = z.union([scalar, z.array(scalar).max(64)]).transform((raw, context): readonly Value[] => {
-    const items = (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim().toLowerCase());
+  const schema = list.transform((given, context): readonly Value[] => {
+    const items = given.map((item) => item.toLowerCase());
     const all = items.length === 1 ? parseBoolean(items[0] || false) : undefined;
     if (all !== undefined) return all ? values : [];
     const wrong = items.find((item) => !(values as readonly string[]).includes(item));
     if (wrong === undefined) return values.filter((value) => items.includes(value));
     const known = `${values.join(', ')}; true stands for all, false for none`;
-    context.addIssue({ code: 'custom', message: `holds ${JSON.stringify(wrong)}, which is none of ${known}` });
-    return z.NEVER;
+    return refuse(context, `holds ${JSON.stringify(wrong)}, which is none of ${known}`);
   });
   return make(`some of ${values.join(' ')}`, schema, options, 'none', true);
 }
 
 /** Defines `HOST:PORT` items: a list in a file, comma-separated elsewhere. */
 export function addresses(options: Common<readonly string[]> & { defaultText: string }): Setting<readonly string[]> {
-  const schema = z.union([scalar, z.array(scalar).max(64)]).transform((raw, context): readonly string[] => {
-    const items = (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim());
+  const schema = list.transform((items, context): readonly string[] => {
     const wrong = items.find((item) => !isAddress(item));
     if (wrong === undefined) return items;
-    context.addIssue({ code: 'custom', message: `holds ${JSON.stringify(wrong)}, which is not HOST:PORT` });
-    return z.NEVER;
+    return refuse(context, `holds ${JSON.stringify(wrong)}, which is not HOST:PORT`);
   });
   return make('HOST:PORT, ...', schema, options, options.defaultText);
 }
 
 /** Defines URLs: a list in a file, comma-separated elsewhere. Their form is checked with the whole configuration. */
 export function locations(options: Common<readonly string[]>): Setting<readonly string[]> {
-  const schema = z
-    .union([scalar, z.array(scalar).max(64)])
-    .transform((raw) => (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim()))
-    .transform((items): readonly string[] => items.filter((item) => item !== ''));
+  const schema = list.transform((items): readonly string[] => items.filter((item) => item !== ''));
   return make('URL, ...', schema, options, 'none');
 }
 
@@ -225,8 +203,7 @@ export function labelPairs(
       const [, name, value = ''] = /^\s*([a-zA-Z]\w*)\s*=\s*(\S.*)$/.exec(item) ?? [];
       if (name === undefined) {
         const message = `holds ${JSON.stringify(item)}, which is not NAME=VALUE with a name of letters, digits and _`;
-        context.addIssue({ code: 'custom', message });
-        return z.NEVER;
+        return refuse(context, message);
       }
       labels.push([name, value.trimEnd()]);
     }
@@ -254,8 +231,7 @@ export function httpHeaders(description: string): Setting<Readonly<Record<string
         name === undefined
           ? `has an item ${index + 1} that is not NAME=VALUE in printable ASCII, such as X-Scope-OrgID=shop`
           : `sets the header ${given}, which is set already`;
-      context.addIssue({ code: 'custom', message });
-      return z.NEVER;
+      return refuse(context, message);
     }
     return Object.fromEntries(headers);
   });
@@ -277,14 +253,12 @@ export interface ListedNode {
 
 /** Defines `ID@HOST:PORT` items, sorted by id: a list in a file, comma-separated elsewhere. */
 export function listedNodes(options: Common<readonly ListedNode[]>): Setting<readonly ListedNode[]> {
-  const schema = z.union([scalar, z.array(scalar).max(64)]).transform((raw, context): readonly ListedNode[] => {
-    const items = (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim());
+  const schema = list.transform((items, context): readonly ListedNode[] => {
     const nodes: ListedNode[] = [];
     for (const item of items) {
       const [, id, linkAddress = ''] = /^(\d{1,5})@(.*)$/.exec(item) ?? [];
       if (id === undefined || Number(id) < 1 || Number(id) > 65_535 || !isAddress(linkAddress)) {
-        context.addIssue({ code: 'custom', message: `holds ${JSON.stringify(item)}, which is not ID@HOST:PORT` });
-        return z.NEVER;
+        return refuse(context, `holds ${JSON.stringify(item)}, which is not ID@HOST:PORT`);
       }
       nodes.push({ id: Number(id), linkAddress });
     }

@@ -1,6 +1,6 @@
 /** The settings of snapshots, and of trimming the Raft log. */
 import { dayMs, kib, mib, minuteMs, secondMs, tib } from '../../lib/base/units.js';
-import { bytes, durationMs, flag, integer, oneOf, optionalDurationMs, optionalInteger, text } from './setting-kinds.js';
+import { bytes, durationMs, flag, integer, oneOf, optional, text } from './setting-kinds.js';
 
 export const snapshotSettings = {
   trim: {
@@ -57,15 +57,13 @@ export const snapshotSettings = {
         'The recovery point: a partition takes a snapshot in time to archive each record within about this long after its append. An idle partition takes none.',
     }),
     keep: integer({ default: 3, min: 1, max: 1000, description: 'Number of newest snapshots to keep per partition.' }),
-    keepHourly: optionalInteger({
-      default: undefined,
+    keepHourly: optional(integer, {
       min: 0,
       max: 1000,
       defaultText: 'as snapshots.keep; 0 if snapshots.maxAgeMs is changed',
       description: 'Also keeps the first snapshot of each hour, for this many hours in which the partition took one.',
     }),
-    recoverableMs: optionalDurationMs({
-      default: undefined,
+    recoverableMs: optional(durationMs, {
       min: 0,
       max: 30 * dayMs,
       defaultText: '1d; at most 4 times snapshots.collectGraceMs',
