@@ -12,7 +12,7 @@ export interface Violation {
   readonly message: string;
 }
 
-const portMax = 65_535;
+export const portMax = 65_535;
 
 export function listenerAddress(
   configuration: Configuration,
@@ -24,52 +24,51 @@ export function listenerAddress(
 }
 
 /** @param taken the ports of the node's other listeners, by setting */
-export function listenerViolations(configuration: Configuration, taken: ReadonlyMap<number, string>): Violation[] {
-  const found = [
-    ...topicViolations(configuration),
-    ...zoneViolations(configuration),
-    ...kafkaViolations(configuration),
-    ...signInViolations(configuration),
-  ];
+export function* listenerViolations(
+  configuration: Configuration,
+  taken: ReadonlyMap<number, string>,
+): Generator<Violation> {
+  yield* topicViolations(configuration);
+  yield* zoneViolations(configuration);
+  yield* kafkaViolations(configuration);
+  yield* signInViolations(configuration);
   const ports = new Map(taken);
   for (const name of Object.keys(listenerPortOffsets) as ListenerName[]) {
     if (configuration[name].enabled !== true) continue;
     const key = `${name}.port`;
     const { port } = listenerAddress(configuration, name);
     const other = port === 0 ? undefined : ports.get(port);
-    if (other !== undefined) found.push({ keys: [other, key], message: `${other} and ${key} are both ${port}` });
+    if (other !== undefined) yield { keys: [other, key], message: `${other} and ${key} are both ${port}` };
     if (port > portMax)
-      found.push({
+      yield {
         keys: ['port', key],
         message: `${key} would default to ${port}, which is not a valid port: set it`,
-      });
+      };
     ports.set(port, key);
-    found.push(...exposureViolations(configuration, name));
+    yield* exposureViolations(configuration, name);
   }
-  return found;
 }
 
-function topicViolations({ ingest, syslog, lumberjack, fluent }: Configuration): Violation[] {
-  return Object.entries({ ingest, syslog, lumberjack, fluent }).flatMap(([name, { topic }]) => {
+function* topicViolations({ ingest, syslog, lumberjack, fluent }: Configuration): Generator<Violation> {
+  for (const [name, { topic }] of Object.entries({ ingest, syslog, lumberjack, fluent })) {
     try {
       if (topic !== '') validateStreamName(topic);
-      return [];
     } catch (error) {
-      return [{ keys: [`${name}.topic`], message: `${name}.topic: ${(error as Error).message}` }];
+      yield { keys: [`${name}.topic`], message: `${name}.topic: ${(error as Error).message}` };
     }
-  });
+  }
 }
 
-function zoneViolations({ syslog: { timeZone } }: Configuration): Violation[] {
-  if (timeZone === 'local' || findTimeZone(timeZone) !== undefined) return [];
+function* zoneViolations({ syslog: { timeZone } }: Configuration): Generator<Violation> {
+  if (timeZone === 'local' || findTimeZone(timeZone) !== undefined) return;
   const message = `syslog.timeZone: there is no zone ${timeZone}; write local, UTC, +05:30 or a name such as Europe/Berlin`;
-  return [{ keys: ['syslog.timeZone'], message }];
+  yield { keys: ['syslog.timeZone'], message };
 }
 
-function kafkaViolations({ kafka: { advertisedAddress } }: Configuration): Violation[] {
-  if (advertisedAddress === '' || isAddress(advertisedAddress)) return [];
+function* kafkaViolations({ kafka: { advertisedAddress } }: Configuration): Generator<Violation> {
+  if (advertisedAddress === '' || isAddress(advertisedAddress)) return;
   const message = `kafka.advertisedAddress holds ${JSON.stringify(advertisedAddress)}, which is not HOST:PORT`;
-  return [{ keys: ['kafka.advertisedAddress'], message }];
+  yield { keys: ['kafka.advertisedAddress'], message };
 }
 
 const flowParameters =
@@ -107,39 +106,37 @@ const isTokenless = (name: ListenerName): name is TokenlessListener =>
   name === 'syslog' || name === 'lumberjack' || name === 'fluent';
 
 /** Checks a listener whose senders show no token. */
-function tokenlessViolations(configuration: Configuration, name: TokenlessListener): Violation[] {
+function* tokenlessViolations(configuration: Configuration, name: TokenlessListener): Generator<Violation> {
   const { security, syslog } = configuration;
-  const found: Violation[] = [];
   if (security.tokensFile !== '' && configuration[name].tokenFile === '') {
-    found.push({
+    yield {
       keys: ['security.tokensFile', `${name}.tokenFile`],
       message:
         `security.tokensFile is set, and senders of ${name} cannot present a token: put a token that may append to their ` +
         `topic into a file and set ${name}.tokenFile, or set ${name}.enabled to false`,
-    });
+    };
   }
   const { host } = listenerAddress(configuration, name);
   const isUdp = name === 'syslog' && syslog.udp === true;
   if ((isUdp || !configuration[name].tls) && !isLoopback(host) && !security.allowInsecureListen.includes(name)) {
     const [key, value] = isUdp ? ['syslog.udp', 'true'] : [`${name}.tls`, 'false'];
-    found.push({
+    yield {
       keys: [key, 'security.allowInsecureListen'],
       message:
         `${key} is ${value}, and other machines can reach ${host}: anyone who reaches the port can write records, and nothing is ` +
         `encrypted. Leave ${key} out, or add ${name} to security.allowInsecureListen if the network is trusted`,
-    });
+    };
   }
-  return found;
 }
 
 /**
  * A listener beyond loopback must encrypt, and authenticate its senders. Senders of syslog and Lumberjack can present
  * only a certificate, and those of Fluent Forward also a shared key.
  */
-function certificateViolations(configuration: Configuration, name: ListenerName): Violation[] {
+function* certificateViolations(configuration: Configuration, name: ListenerName): Generator<Violation> {
   const { security, tls } = configuration;
   const { host } = listenerAddress(configuration, name);
-  if (isLoopback(host) || security.allowInsecureListen.includes(name)) return [];
+  if (isLoopback(host) || security.allowInsecureListen.includes(name)) return;
   const takesTokens = !isTokenless(name);
   const hasSharedKey = name === 'fluent' && configuration.fluent.sharedKeyFile !== '';
   const knowsSenders = hasSharedKey || tls.clientCaFile !== '' || (takesTokens && security.tokensFile !== '');
@@ -147,17 +144,15 @@ function certificateViolations(configuration: Configuration, name: ListenerName)
     ...(tls.certificateFile === '' ? ['tls.certificateFile'] : []),
     ...(knowsSenders ? [] : [takesTokens ? 'security.tokensFile' : 'tls.clientCaFile']),
   ].join(' and ');
-  if (missing === '') return [];
+  if (missing === '') return;
   const access = name === 'postgres' ? 'read every record' : 'read, write and delete everything';
   const consequence = knowsSenders
     ? 'anyone on the network path can read the tokens and the data'
     : `anyone who reaches the port can ${takesTokens ? access : 'write records'}`;
-  return [
-    {
-      keys: [`${name}.host`, 'security.allowInsecureListen'],
-      message:
-        `the listener ${name} would listen on ${host}, which other machines can reach, without ${missing}: ${consequence}. ` +
-        `Set ${missing}, set ${name}.host to 127.0.0.1, or add ${name} to security.allowInsecureListen if the network is trusted`,
-    },
-  ];
+  yield {
+    keys: [`${name}.host`, 'security.allowInsecureListen'],
+    message:
+      `the listener ${name} would listen on ${host}, which other machines can reach, without ${missing}: ${consequence}. ` +
+      `Set ${missing}, set ${name}.host to 127.0.0.1, or add ${name} to security.allowInsecureListen if the network is trusted`,
+  };
 }

@@ -7,8 +7,9 @@ import { localLimitNames } from '../../lib/base/topic-settings.js';
 import { metadataLimits } from '../../core/metadata/index.js';
 import { parseObjectStoreLocation } from '../../core/object-store/index.js';
 import { filesInTotalMin } from '../../lib/own-logs/limits.js';
-import { listenerViolations, type Violation } from './listener-validation.js';
+import { listenerViolations, portMax, type Violation } from './listener-validation.js';
 import { settings, type Configuration } from './settings.js';
+import { isHttpUrl } from './named-receivers.js';
 
 /**
  * The space that an entry of the log takes besides the batch's own bytes: command header, frame header, padding, commit
@@ -93,7 +94,11 @@ export function findViolations(configuration: Configuration): Violation[] {
   return [
     ...found,
     ...listenViolations(configuration),
-    ...securityViolations(configuration),
+    ...incompleteFiles(configuration),
+    // A listener that other machines can reach must be secured, unless the configuration says that it need not be.
+    ...grpcViolations(configuration),
+    ...httpViolations(configuration),
+    ...linkViolations(configuration),
     ...diskViolations(configuration),
     ...sealingViolations(configuration),
     ...snapshotViolations(configuration),
@@ -102,7 +107,9 @@ export function findViolations(configuration: Configuration): Violation[] {
     ...alertViolations(configuration),
     ...consoleViolations(configuration),
     ...logViolations(configuration),
-    ...clusterViolations(configuration),
+    ...listViolations(configuration),
+    ...portViolations(configuration),
+    ...timeViolations(configuration),
     ...listenerViolations(configuration, takenPorts(configuration)),
   ];
 }
@@ -110,8 +117,7 @@ export function findViolations(configuration: Configuration): Violation[] {
 /** A receiver's URL may hold a secret, so it is named by its place in the list. */
 function alertViolations({ alerts }: Configuration): Violation[] {
   const found: Violation[] = [];
-  const parse = (text: string): URL | undefined =>
-    /^https?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : undefined;
+  const parse = (text: string): URL | undefined => (isHttpUrl(text) ? new URL(text) : undefined);
   for (const kind of ['alertmanager', 'webhook', 'remoteWrite'] as const) {
     const isOne = kind === 'remoteWrite';
     const key = isOne ? 'alerts.remoteWriteUrl' : `alerts.${kind}Urls`;
@@ -142,36 +148,34 @@ function alertViolations({ alerts }: Configuration): Violation[] {
 }
 
 /** The id comes from a record, so it must not decide the link's scheme or host. */
-function consoleViolations({ api: { traceUrl } }: Configuration): Violation[] {
-  if (traceUrl === '' || (/^https?:\/\/[^/{@]+\/.*\{trace_id\}/i.test(traceUrl) && URL.canParse(traceUrl))) return [];
+function* consoleViolations({ api: { traceUrl } }: Configuration): Generator<Violation> {
+  if (traceUrl === '' || (/^https?:\/\/[^/{@]+\/.*\{trace_id\}/i.test(traceUrl) && URL.canParse(traceUrl))) return;
   const message =
     'api.traceUrl must be like https://jaeger.example.com/trace/{trace_id}, with {trace_id} after the host and without a password';
-  return [{ keys: ['api.traceUrl'], message }];
+  yield { keys: ['api.traceUrl'], message };
 }
 
-function logViolations({ log, security, dataDir }: Configuration): Violation[] {
-  const found: Violation[] = [];
+function* logViolations({ log, security, dataDir }: Configuration): Generator<Violation> {
   if (security.auditReads && security.tokensFile === '') {
-    found.push({
+    yield {
       keys: ['security.auditReads', 'security.tokensFile'],
       message: 'security.auditReads is set, but readers have no names without tokens: set security.tokensFile',
-    });
+    };
   }
   if (log.topic && security.tokensFile !== '' && log.tokenFile === '') {
-    found.push({
+    yield {
       keys: ['log.topic', 'log.tokenFile'],
       message:
         'log.topic and security.tokensFile are set: put a token that may append to logboom.server into a file and set log.tokenFile',
-    });
+    };
   }
   // A new data directory must be empty, and the log file would be created first.
   if (log.file !== '' && path.resolve(log.file).startsWith(path.join(path.resolve(dataDir), path.sep))) {
-    found.push({
+    yield {
       keys: ['log.file', 'dataDir'],
       message: `log.file is inside dataDir (${dataDir}), which must hold only the node's data: put the log in another directory`,
-    });
+    };
   }
-  return found;
 }
 
 function takenPorts(configuration: Configuration): Map<number, string> {
@@ -183,46 +187,40 @@ function takenPorts(configuration: Configuration): Map<number, string> {
   ]);
 }
 
-function listenViolations({ port, httpPort }: Configuration): Violation[] {
-  const found: Violation[] = [];
+function* listenViolations({ port, httpPort }: Configuration): Generator<Violation> {
   if (httpPort !== undefined && port !== 0 && httpPort === port) {
-    found.push({
+    yield {
       keys: ['port', 'httpPort'],
       message: `port and httpPort are both ${port}: gRPC and HTTP need different ports`,
-    });
+    };
   }
   if (httpPort === undefined && port === 65_535) {
-    found.push({
+    yield {
       keys: ['port', 'httpPort'],
       message: 'port is 65535, so httpPort would default to 65536, which is not a valid port: set httpPort',
-    });
+    };
   }
-  return found;
 }
 
-function sealingViolations({ sealing: { backlogGrowthBytes, segmentBytes } }: Configuration): Violation[] {
-  if (backlogGrowthBytes === 0 || backlogGrowthBytes >= 2 * segmentBytes) return [];
-  return [
-    {
-      keys: ['sealing.backlogGrowthBytes', 'sealing.segmentBytes'],
-      message:
-        `sealing.backlogGrowthBytes (${formatExactBytes(backlogGrowthBytes)}) is less than twice sealing.segmentBytes ` +
-        `(${formatExactBytes(segmentBytes)}): appends would wait although sealing keeps up. 0 turns the bound off`,
-    },
-  ];
+function* sealingViolations({ sealing: { backlogGrowthBytes, segmentBytes } }: Configuration): Generator<Violation> {
+  if (backlogGrowthBytes === 0 || backlogGrowthBytes >= 2 * segmentBytes) return;
+  yield {
+    keys: ['sealing.backlogGrowthBytes', 'sealing.segmentBytes'],
+    message:
+      `sealing.backlogGrowthBytes (${formatExactBytes(backlogGrowthBytes)}) is less than twice sealing.segmentBytes ` +
+      `(${formatExactBytes(segmentBytes)}): appends would wait although sealing keeps up. 0 turns the bound off`,
+  };
 }
 
-function diskViolations({ disk, stateStore }: Configuration): Violation[] {
+function* diskViolations({ disk, stateStore }: Configuration): Generator<Violation> {
   const least = stateStore.dirtyBudgetBytes;
-  if (disk.lowWaterMarkBytes === 0 || disk.lowWaterMarkBytes >= least) return [];
-  return [
-    {
-      keys: ['disk.lowWaterMarkBytes', 'stateStore.dirtyBudgetBytes'],
-      message:
-        `disk.lowWaterMarkBytes (${formatExactBytes(disk.lowWaterMarkBytes)}) is smaller than stateStore.dirtyBudgetBytes ` +
-        `(${formatExactBytes(least)}): a full disk must leave room to flush everything. 0 turns the mark off`,
-    },
-  ];
+  if (disk.lowWaterMarkBytes === 0 || disk.lowWaterMarkBytes >= least) return;
+  yield {
+    keys: ['disk.lowWaterMarkBytes', 'stateStore.dirtyBudgetBytes'],
+    message:
+      `disk.lowWaterMarkBytes (${formatExactBytes(disk.lowWaterMarkBytes)}) is smaller than stateStore.dirtyBudgetBytes ` +
+      `(${formatExactBytes(least)}): a full disk must leave room to flush everything. 0 turns the mark off`,
+  };
 }
 
 /**
@@ -244,64 +242,52 @@ export function trimModeOf({ trim, cluster, snapshots }: Configuration): 'archiv
   return isListed({ cluster }) || snapshots.repository !== '' ? 'archived' : 'persisted';
 }
 
-function tieringViolations({ newTopics, snapshots }: Configuration): Violation[] {
+function* tieringViolations({ newTopics, snapshots }: Configuration): Generator<Violation> {
   const limit = localLimitNames.find((name) => newTopics[name] > 0);
-  if (limit === undefined || snapshots.repository !== '') return [];
+  if (limit === undefined || snapshots.repository !== '') return;
   const message = `newTopics.${limit} is set, and snapshots.repository is not: history would have nowhere to go. Set it, or leave the limit out`;
-  return [{ keys: [`newTopics.${limit}`, 'snapshots.repository'], message }];
+  yield { keys: [`newTopics.${limit}`, 'snapshots.repository'], message };
 }
 
-function snapshotViolations({ trim, cluster, snapshots }: Configuration): Violation[] {
-  const found: Violation[] = [];
+function* snapshotViolations({ trim, cluster, snapshots }: Configuration): Generator<Violation> {
   if (trim.mode === 'persisted' && isListed({ cluster })) {
-    found.push({
+    yield {
       keys: ['trim.mode', cluster.nodes.length > 0 ? 'cluster.nodes' : 'cluster.join'],
       message:
         'trim.mode is persisted, but the node belongs to a cluster. A cluster trims the Raft log only up to a snapshot in the ' +
         'snapshot repository, because another node may need the entries. Leave trim.mode out, and set snapshots.repository',
-    });
+    };
   }
   if (trim.mode === 'archived' && !isListed({ cluster }) && snapshots.repository === '') {
-    found.push({
+    yield {
       keys: ['trim.mode', 'snapshots.repository'],
       message: 'trim.mode is archived, and snapshots.repository is not set: the log would never be trimmed. Set it',
-    });
+    };
   }
-  if (snapshots.repository === '') return found;
+  if (snapshots.repository === '') return;
   try {
     parseObjectStoreLocation('snapshots.repository', snapshots.repository, '/');
   } catch (error) {
-    found.push({ keys: ['snapshots.repository'], message: messageOf(error) });
+    yield { keys: ['snapshots.repository'], message: messageOf(error) };
   }
-  return found;
 }
 
-function exportViolations(configuration: Configuration): Violation[] {
+function* exportViolations(configuration: Configuration): Generator<Violation> {
   const key = 'export.allowedLocations';
-  return configuration.export.allowedLocations.flatMap((text) => {
+  for (const text of configuration.export.allowedLocations) {
     try {
-      if (parseObjectStoreLocation(key, text, '/').kind !== 'file' || /^(\/|file:\/\/)/.test(text)) return [];
-      return [{ keys: [key], message: `${key}: ${JSON.stringify(text)} is a relative path. Give an absolute one` }];
+      if (parseObjectStoreLocation(key, text, '/').kind === 'file' && !/^(\/|file:\/\/)/.test(text))
+        yield { keys: [key], message: `${key}: ${JSON.stringify(text)} is a relative path. Give an absolute one` };
     } catch (error) {
-      return [{ keys: [key], message: messageOf(error) }];
+      yield { keys: [key], message: messageOf(error) };
     }
-  });
-}
-
-/** A listener that other machines can reach must be secured, unless the configuration says that it need not be. */
-function securityViolations(configuration: Configuration): Violation[] {
-  return [
-    ...incompleteFiles(configuration),
-    ...grpcViolations(configuration),
-    ...httpViolations(configuration),
-    ...linkViolations(configuration),
-  ];
+  }
 }
 
 /** Returns whether peer connections use mutual TLS. */
 export const hasLinkTls = ({ cluster }: Configuration): boolean => cluster.linkCertificateFile !== '';
 
-function incompleteFiles({ tls, cluster }: Configuration): Violation[] {
+function* incompleteFiles({ tls, cluster }: Configuration): Generator<Violation> {
   const groups: readonly (readonly (readonly [key: string, path: string])[])[] = [
     [
       ['tls.certificateFile', tls.certificateFile],
@@ -313,28 +299,27 @@ function incompleteFiles({ tls, cluster }: Configuration): Violation[] {
       ['cluster.linkCaFile', cluster.linkCaFile],
     ],
   ];
-  const found = groups.flatMap((group): Violation[] => {
+  for (const group of groups) {
     const set = group.filter(([, file]) => file !== '').map(([key]) => key);
     const missing = group.filter(([, file]) => file === '').map(([key]) => key);
-    if (set.length === 0 || missing.length === 0) return [];
-    return [{ keys: [...set, ...missing], message: `${set.join(' and ')} needs ${missing.join(' and ')}` }];
-  });
+    if (set.length > 0 && missing.length > 0)
+      yield { keys: [...set, ...missing], message: `${set.join(' and ')} needs ${missing.join(' and ')}` };
+  }
   const dependent: readonly (readonly [key: string, value: string, needed: string, neededValue: string])[] = [
     ['tls.clientCaFile', tls.clientCaFile, 'tls.certificateFile', tls.certificateFile],
     ['tls.nodeCaFile', tls.nodeCaFile, 'tls.certificateFile', tls.certificateFile],
     ['cluster.linkServerName', cluster.linkServerName, 'cluster.linkCertificateFile', cluster.linkCertificateFile],
   ];
   for (const [key, value, needed, neededValue] of dependent) {
-    if (value !== '' && neededValue === '') found.push({ keys: [key, needed], message: `${key} needs ${needed}` });
+    if (value !== '' && neededValue === '') yield { keys: [key, needed], message: `${key} needs ${needed}` };
   }
-  return found;
 }
 
-function grpcViolations({ host, security, tls }: Configuration): Violation[] {
-  if (isLoopback(host) || security.allowInsecureListen.includes('grpc')) return [];
+function* grpcViolations({ host, security, tls }: Configuration): Generator<Violation> {
+  if (isLoopback(host) || security.allowInsecureListen.includes('grpc')) return;
   const isEncrypted = tls.certificateFile !== '';
   const knowsCallers = security.tokensFile !== '' || (isEncrypted && tls.clientCaFile !== '');
-  if (isEncrypted && knowsCallers) return [];
+  if (isEncrypted && knowsCallers) return;
   const [missing, consequence] = isEncrypted
     ? ['security.tokensFile or tls.clientCaFile', 'anyone who reaches the port can read, write and delete everything']
     : knowsCallers
@@ -343,42 +328,36 @@ function grpcViolations({ host, security, tls }: Configuration): Violation[] {
           'tls.certificateFile and security.tokensFile',
           'there is no encryption and no authentication: anyone who reaches the port can read, write and delete everything',
         ];
-  return [
-    {
-      keys: ['host', 'security.allowInsecureListen'],
-      message:
-        `gRPC would listen on ${host}, which other machines can reach, without ${missing}: ${consequence}. Set ${missing}, ` +
-        'listen on 127.0.0.1, or add grpc to security.allowInsecureListen if the network is trusted',
-    },
-  ];
+  yield {
+    keys: ['host', 'security.allowInsecureListen'],
+    message:
+      `gRPC would listen on ${host}, which other machines can reach, without ${missing}: ${consequence}. Set ${missing}, ` +
+      'listen on 127.0.0.1, or add grpc to security.allowInsecureListen if the network is trusted',
+  };
 }
 
-function httpViolations({ httpHost, security }: Configuration): Violation[] {
-  if (isLoopback(httpHost) || security.allowInsecureListen.includes('http')) return [];
-  return [
-    {
-      keys: ['httpHost', 'security.allowInsecureListen'],
-      message:
-        `HTTP would listen on ${httpHost}, which other machines can reach, and is never encrypted: anyone who reaches the port ` +
-        'can read metrics and health checks. Listen on 127.0.0.1, or add http to security.allowInsecureListen',
-    },
-  ];
+function* httpViolations({ httpHost, security }: Configuration): Generator<Violation> {
+  if (isLoopback(httpHost) || security.allowInsecureListen.includes('http')) return;
+  yield {
+    keys: ['httpHost', 'security.allowInsecureListen'],
+    message:
+      `HTTP would listen on ${httpHost}, which other machines can reach, and is never encrypted: anyone who reaches the port ` +
+      'can read metrics and health checks. Listen on 127.0.0.1, or add http to security.allowInsecureListen',
+  };
 }
 
-function linkViolations(configuration: Configuration): Violation[] {
-  if (hasLinkTls(configuration)) return [];
+function* linkViolations(configuration: Configuration): Generator<Violation> {
+  if (hasLinkTls(configuration)) return;
   const host = linkListenAddress(configuration)?.host;
-  if (host === undefined || isLoopback(host) || configuration.security.allowInsecureListen.includes('links')) return [];
-  return [
-    {
-      keys: ['cluster.linkHost', 'security.allowInsecureListen'],
-      message:
-        `the peer port would listen on ${host}, which other machines can reach, without cluster.linkCertificateFile: peer connections are neither ` +
-        'encrypted nor authenticated, and anyone who reaches the port can read and replace the data. Set ' +
-        'cluster.linkCertificateFile, cluster.linkKeyFile and cluster.linkCaFile, listen on 127.0.0.1, or add links to ' +
-        'security.allowInsecureListen if the network is trusted',
-    },
-  ];
+  if (host === undefined || isLoopback(host) || configuration.security.allowInsecureListen.includes('links')) return;
+  yield {
+    keys: ['cluster.linkHost', 'security.allowInsecureListen'],
+    message:
+      `the peer port would listen on ${host}, which other machines can reach, without cluster.linkCertificateFile: peer connections are neither ` +
+      'encrypted nor authenticated, and anyone who reaches the port can read and replace the data. Set ' +
+      'cluster.linkCertificateFile, cluster.linkKeyFile and cluster.linkCaFile, listen on 127.0.0.1, or add links to ' +
+      'security.allowInsecureListen if the network is trusted',
+  };
 }
 
 /** A restore needs the list to hold every node that a cluster may have. */
@@ -390,7 +369,6 @@ const heartbeatsPerElectionMin = 3;
 const replicationFactorDefault = 3;
 
 const linkPortOffset = 2;
-const portMax = 65_535;
 
 /** Returns whether the node is configured to form or join a cluster of several nodes. */
 export const isListed = ({ cluster }: Pick<Configuration, 'cluster'>): boolean =>
@@ -439,17 +417,9 @@ export function replicationFactorOf({ cluster }: Configuration): number {
   return replicationFactor ?? Math.min(replicationFactorDefault, nodes.length === 0 ? Infinity : nodes.length);
 }
 
-function clusterViolations(configuration: Configuration): Violation[] {
-  const isAlone = configuration.cluster.nodes.length === 0;
-  return [
-    ...(isAlone ? [] : listViolations(configuration)),
-    ...portViolations(configuration),
-    ...timeViolations(configuration),
-  ];
-}
-
 function listViolations({ cluster, nodeId }: Configuration): Violation[] {
   const { nodes, replicationFactor } = cluster;
+  if (nodes.length === 0) return [];
   const found: Violation[] = [];
   const complain = (message: string, ...more: string[]): void => {
     found.push({ keys: ['cluster.nodes', ...more], message });
@@ -475,45 +445,41 @@ function listViolations({ cluster, nodeId }: Configuration): Violation[] {
   return found;
 }
 
-function portViolations(configuration: Configuration): Violation[] {
+function* portViolations(configuration: Configuration): Generator<Violation> {
   const { port, httpPort, cluster } = configuration;
-  const found: Violation[] = [];
   if (port === 0) {
-    if (!isListed(configuration)) return found;
-    found.push({
+    if (!isListed(configuration)) return;
+    yield {
       keys: ['port', cluster.nodes.length > 0 ? 'cluster.nodes' : 'cluster.join'],
       message:
         `port is 0 and ${cluster.nodes.length > 0 ? 'cluster.nodes' : 'cluster.join'} is set: other nodes forward requests to ` +
         'this port, so it must be a fixed one',
-    });
-    return found;
+    };
+    return;
   }
   const link = linkListenAddress(configuration);
-  if (link === undefined) return found;
+  if (link === undefined) return;
   const taken = [
     ['port', port],
     ['httpPort', httpPort ?? port + 1],
   ] as const;
   for (const [key, value] of taken) {
     if (value === link.port)
-      found.push({ keys: [key, 'cluster.linkPort'], message: `${key} and the peer port are both ${value}` });
+      yield { keys: [key, 'cluster.linkPort'], message: `${key} and the peer port are both ${value}` };
   }
   if (link.port > portMax) {
-    found.push({
+    yield {
       keys: ['port', 'cluster.linkPort'],
       message: `cluster.linkPort would default to ${link.port}, which is not a valid port: set it`,
-    });
+    };
   }
-  return found;
 }
 
-function timeViolations({ cluster }: Configuration): Violation[] {
+function* timeViolations({ cluster }: Configuration): Generator<Violation> {
   const { heartbeatMs, electionTimeoutMs } = cluster;
-  if (electionTimeoutMs >= heartbeatsPerElectionMin * heartbeatMs) return [];
-  return [
-    {
-      keys: ['cluster.electionTimeoutMs', 'cluster.heartbeatMs'],
-      message: `cluster.electionTimeoutMs (${electionTimeoutMs} ms) is less than ${heartbeatsPerElectionMin} times cluster.heartbeatMs (${heartbeatMs} ms): one late heartbeat would start an election`,
-    },
-  ];
+  if (electionTimeoutMs >= heartbeatsPerElectionMin * heartbeatMs) return;
+  yield {
+    keys: ['cluster.electionTimeoutMs', 'cluster.heartbeatMs'],
+    message: `cluster.electionTimeoutMs (${electionTimeoutMs} ms) is less than ${heartbeatsPerElectionMin} times cluster.heartbeatMs (${heartbeatMs} ms): one late heartbeat would start an election`,
+  };
 }
