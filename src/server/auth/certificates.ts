@@ -1,8 +1,8 @@
 /** Parses and validates PEM certificates and keys before the node uses them. */
 import { createPrivateKey, X509Certificate, type KeyObject } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
-import { LogboomError, messageOf } from '../../lib/base/errors.js';
-import type { NamedFile } from './watched-files.js';
+import { messageOf } from '../../lib/base/errors.js';
+import { invalidFile, type NamedFile } from './watched-files.js';
 
 /** A node's certificate chain (leaf first, then intermediates) and its private key. */
 export interface OwnCertificate {
@@ -34,7 +34,7 @@ export function readOwnCertificate(
   requireValidity(files.certificate, leaf, nowMs);
   const key = readKey(files.key, bytes.key);
   if (!leaf.checkPrivateKey(key)) {
-    throw invalid(
+    throw invalidFile(
       files.key,
       `is not the key of the certificate in ${files.certificate.path} (${files.certificate.setting}): give the key that ` +
         'this certificate was made for, and put the node certificate before any CA certificates in its file',
@@ -67,7 +67,7 @@ export function requireIssuedBy(
     if (next === undefined) break;
     current = next;
   }
-  throw invalid(
+  throw invalidFile(
     file,
     `is not signed by a CA in ${authorityFile.path} (${authorityFile.setting}), so the other nodes would refuse it`,
   );
@@ -113,7 +113,7 @@ export function requireUsable(file: NamedFile, options: SecureContextOptions): v
   try {
     createSecureContext(options);
   } catch (error) {
-    throw invalid(file, `cannot be used: ${messageOf(error)}`, error);
+    throw invalidFile(file, `cannot be used: ${messageOf(error)}`, error);
   }
 }
 
@@ -122,13 +122,13 @@ export const expiryOf = (certificate: X509Certificate): number => Date.parse(cer
 function readCertificates(file: NamedFile, bytes: Buffer): X509Certificate[] {
   const blocks = bytes.toString('latin1').match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   if (blocks.length === 0) {
-    throw invalid(file, 'holds no certificate in PEM form (-----BEGIN CERTIFICATE-----)');
+    throw invalidFile(file, 'holds no certificate in PEM form (-----BEGIN CERTIFICATE-----)');
   }
   return blocks.map((block) => {
     try {
       return new X509Certificate(block);
     } catch (error) {
-      throw invalid(file, `holds a damaged certificate: ${messageOf(error)}`, error);
+      throw invalidFile(file, `holds a damaged certificate: ${messageOf(error)}`, error);
     }
   });
 }
@@ -138,7 +138,7 @@ function readKey(file: NamedFile, bytes: Buffer): KeyObject {
     return createPrivateKey(bytes);
   } catch (error) {
     const isEncrypted = /ENCRYPTED/.test(bytes.toString('latin1'));
-    throw invalid(
+    throw invalidFile(
       file,
       isEncrypted
         ? 'is encrypted with a passphrase, which is not supported: give an unencrypted key that only this user can read'
@@ -153,22 +153,15 @@ function requireValidity(file: NamedFile, certificate: X509Certificate, nowMs: n
   const toMs = expiryOf(certificate);
   const name = certificate.subject.replaceAll('\n', ', ');
   if (toMs < nowMs) {
-    throw invalid(
+    throw invalidFile(
       file,
       `has expired: ${name} was valid until ${new Date(toMs).toISOString()}. Put a renewed certificate in its place`,
     );
   }
   if (fromMs > nowMs) {
-    throw invalid(
+    throw invalidFile(
       file,
       `is not valid yet: ${name} is valid from ${new Date(fromMs).toISOString()}. Is the clock of this machine right?`,
     );
   }
-}
-
-function invalid({ setting, path }: NamedFile, what: string, cause?: unknown): LogboomError {
-  return new LogboomError('CONFIGURATION_INVALID', `${setting}: ${path} ${what}`, {
-    facts: { setting, file: path },
-    cause,
-  });
 }

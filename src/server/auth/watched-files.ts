@@ -103,26 +103,18 @@ export class WatchedFiles<Content> {
     return Promise.all(this.#options.files.map((file) => this.#readOne(file)));
   }
 
-  async #readOne({ setting, path }: NamedFile): Promise<Buffer> {
+  async #readOne(file: NamedFile): Promise<Buffer> {
     let bytes: Uint8Array;
     try {
-      bytes = await this.#environment.disk.readFile(path);
+      bytes = await this.#environment.disk.readFile(file.path);
     } catch (error) {
       if (!isDiskError(error)) throw error;
       const problem =
         { ENOENT: 'there is no such file', EACCES: 'this user may not read it' }[error.code as string] ?? error.message;
-      throw new LogboomError('CONFIGURATION_INVALID', `${setting}: ${path} cannot be read: ${problem}`, {
-        facts: { setting, file: path },
-        cause: error,
-      });
+      throw invalidFile(file, `cannot be read: ${problem}`, error);
     }
-    if (bytes.length > fileBytesMax) {
-      throw new LogboomError(
-        'CONFIGURATION_INVALID',
-        `${setting}: ${path} has ${bytes.length} bytes, more than the limit of ${fileBytesMax}`,
-        { facts: { setting, file: path } },
-      );
-    }
+    if (bytes.length > fileBytesMax)
+      throw invalidFile(file, `has ${bytes.length} bytes, more than the limit of ${fileBytesMax}`);
     return Buffer.from(decodeTextFile(bytes));
   }
 }
@@ -130,4 +122,11 @@ export class WatchedFiles<Content> {
 function isSame(left: readonly Buffer[] | undefined, right: readonly Buffer[] | undefined): boolean {
   if (left === undefined || right === undefined) return left === right;
   return left.length === right.length && left.every((bytes, index) => bytes.equals(right[index] as Buffer));
+}
+
+export function invalidFile({ setting, path }: NamedFile, what: string, cause?: unknown): LogboomError {
+  return new LogboomError('CONFIGURATION_INVALID', `${setting}: ${path} ${what}`, {
+    facts: { setting, file: path },
+    cause,
+  });
 }
