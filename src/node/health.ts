@@ -36,12 +36,7 @@ export interface ObservedReplica {
  * time.
  */
 export class ApplyProgress {
-  readonly #stalledAfterMs: number;
   readonly #lastProgress = new Map<PartitionId, { appliedLsn: Lsn; atMs: number }>();
-
-  constructor(stalledMs = stalledAfterMs) {
-    this.#stalledAfterMs = stalledMs;
-  }
 
   observe(nowMs: number, replicas: Iterable<ObservedReplica>): string[] {
     const stalled: string[] = [];
@@ -50,7 +45,7 @@ export class ApplyProgress {
       const isExcused = fault !== undefined || waitsForSpace;
       if (!last || last.appliedLsn !== appliedLsn || appliedLsn >= commitLsn || isExcused) {
         this.#lastProgress.set(partitionId, { appliedLsn, atMs: nowMs });
-      } else if (nowMs - last.atMs >= this.#stalledAfterMs) {
+      } else if (nowMs - last.atMs >= stalledAfterMs) {
         const seconds = Math.floor((nowMs - last.atMs) / 1000);
         stalled.push(`partition ${partitionId} is stalled: applied LSN ${appliedLsn} of ${commitLsn} for ${seconds} s`);
       }

@@ -12,7 +12,6 @@ import type { Logger } from '../lib/base/ports/logger.js';
 export interface RunNodeOptions {
   /** This callback runs once the node serves, for example to print a banner. */
   readonly onStarted?: (node: RunningNode) => void;
-  readonly logger?: Logger;
   /** Replaces the log that the configuration describes. It is closed with the node. */
   readonly log?: OwnLog;
   readonly makeLinks?: StartOptions['makeLinks'];
@@ -32,7 +31,7 @@ const stopSignals = ['SIGTERM', 'SIGINT'] as const;
  */
 export async function runNode(configuration: Configuration, options: RunNodeOptions = {}): Promise<number> {
   const log = options.log ?? new OwnLog(configuration.log, nodeNameOf(configuration));
-  const logger = options.logger ?? log.logger;
+  const { logger } = log;
   manageMemory(logger);
   let node: RunningNode | undefined;
   let finish: (code: Promise<number>) => void = () => {};

@@ -29,17 +29,17 @@ const replica = (over: Partial<ObservedReplica> = {}): ObservedReplica => ({
 
 describe('apply progress', () => {
   test('a partition is stalled when it has work and does none for long', () => {
-    const progress = new ApplyProgress(1000);
+    const progress = new ApplyProgress();
     const behind = replica({ appliedLsn: asLsn(5) });
     expect(progress.observe(0, [behind])).toEqual([]);
-    expect(progress.observe(999, [behind])).toEqual([]);
-    expect(progress.observe(1000, [behind])).toEqual(['partition 1 is stalled: applied LSN 5 of 10 for 1 s']);
-    expect(progress.observe(1500, [replica({ appliedLsn: asLsn(6) })])).toEqual([]);
-    expect(progress.observe(2400, [replica({ appliedLsn: asLsn(6) })])).toEqual([]);
-    expect(progress.observe(9000, [replica()])).toEqual([]);
+    expect(progress.observe(29_999, [behind])).toEqual([]);
+    expect(progress.observe(30_000, [behind])).toEqual(['partition 1 is stalled: applied LSN 5 of 10 for 30 s']);
+    expect(progress.observe(45_000, [replica({ appliedLsn: asLsn(6) })])).toEqual([]);
+    expect(progress.observe(72_000, [replica({ appliedLsn: asLsn(6) })])).toEqual([]);
+    expect(progress.observe(270_000, [replica()])).toEqual([]);
     // Idle for long, then new work: the clock starts with the work.
-    expect(progress.observe(90_000, [replica()])).toEqual([]);
-    expect(progress.observe(90_500, [replica({ commitLsn: asLsn(11) })])).toEqual([]);
+    expect(progress.observe(2_700_000, [replica()])).toEqual([]);
+    expect(progress.observe(2_715_000, [replica({ commitLsn: asLsn(11) })])).toEqual([]);
   });
 });
 

@@ -7,13 +7,13 @@ export interface AppendAdmissionOptions {
   readonly inFlightBytesMax: number;
   readonly inFlightItemsMax: number;
   readonly space?: Pick<DiskSpace, 'isFull' | 'freeBytes' | 'floors'>;
-  /** The retry delay that a refusal suggests. It is about the time that a full window takes to drain. */
-  readonly retryAfterMs?: number;
 }
 
 /** A bulk load fills the window for as long as a link is full, so a part of it is kept for small appends. */
 const reservedShare = 1 / 32;
 const smallAppendBytes = 64 << 10;
+/** The retry delay that a refusal suggests. It is about the time that a full window takes to drain. */
+const retryAfterMs = 20;
 
 /**
  * Counts the node's admitted appends that have no response yet. A full window refuses at once: a queue in front of it
@@ -22,7 +22,6 @@ const smallAppendBytes = 64 << 10;
 export class AppendAdmission {
   readonly #bytesMax: number;
   readonly #itemsMax: number;
-  readonly #retryAfterMs: number;
   readonly #space: AppendAdmissionOptions['space'];
   #bytes = 0;
   #items = 0;
@@ -32,7 +31,6 @@ export class AppendAdmission {
   constructor(options: AppendAdmissionOptions) {
     this.#bytesMax = options.inFlightBytesMax;
     this.#itemsMax = options.inFlightItemsMax;
-    this.#retryAfterMs = options.retryAfterMs ?? 20;
     this.#space = options.space;
   }
 
@@ -85,7 +83,7 @@ export class AppendAdmission {
     return new LogboomError(
       'QUEUE_FULL',
       `the node has reached its limit of appends in flight (${setting}: ${used} of ${limit}); retry after the suggested delay`,
-      { facts: { limit: setting, used, max: limit }, retryAfterMs: this.#retryAfterMs },
+      { facts: { limit: setting, used, max: limit }, retryAfterMs },
     );
   }
 }

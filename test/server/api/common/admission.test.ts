@@ -16,8 +16,7 @@ function reasonOf(call: () => unknown): Reason | undefined {
 }
 
 describe('appends', () => {
-  const make = (): AppendAdmission =>
-    new AppendAdmission({ inFlightBytesMax: 100, inFlightItemsMax: 3, retryAfterMs: 7 });
+  const make = (): AppendAdmission => new AppendAdmission({ inFlightBytesMax: 100, inFlightItemsMax: 3 });
 
   test('that are small find room while large ones fill the window', () => {
     const admission = new AppendAdmission({ inFlightBytesMax: 64 << 20, inFlightItemsMax: 1000 });
@@ -36,7 +35,7 @@ describe('appends', () => {
     } catch (error) {
       expect(error).toMatchObject({
         reason: 'QUEUE_FULL',
-        retryAfterMs: 7,
+        retryAfterMs: 20,
         facts: { limit: 'append.inFlightBytes', used: 60, max: 100 },
       });
     }
