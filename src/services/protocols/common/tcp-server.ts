@@ -91,6 +91,33 @@ export class TcpConnection {
     this.#wake?.();
   }
 
+  /**
+   * Resolves when the kernel has the bytes, or the connection is closed. A client that does not read them in time loses
+   * its connection.
+   *
+   * @throws LogboomError DEADLINE_EXCEEDED
+   */
+  write(pieces: readonly Uint8Array[]): Promise<void> {
+    const { socket } = this;
+    if (!socket.writable) return Promise.resolve();
+    return new Promise((resolve, reject) => {
+      const timer = this.#clock.setTimer(this.#timeoutMs, () => {
+        const message = `the client did not read an answer within ingest.receiveTimeoutMs (${this.#timeoutMs} ms)`;
+        reject(new LogboomError('DEADLINE_EXCEEDED', message));
+        socket.destroy();
+      });
+      const onDone = (): void => {
+        timer.cancel();
+        socket.off('close', onDone);
+        resolve();
+      };
+      socket.on('close', onDone).cork();
+      for (const [index, piece] of pieces.entries())
+        socket.write(piece, index === pieces.length - 1 ? onDone : undefined);
+      socket.uncork();
+    });
+  }
+
   /** Unread bytes are discarded, because they would make the kernel send a reset in place of what was written last. */
   close(): void {
     const { socket } = this;

@@ -13,7 +13,7 @@ import { auditProofHeader, forwardedHeader, ownAppendHeader, pingPath } from '..
 import type { LogboomError } from '../../../lib/base/errors.js';
 import { fromSystemMs, type Clock } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram } from '../../../lib/base/ports/metrics.js';
+import { latencyBoundsSeconds } from '../../../lib/base/ports/metrics.js';
 import { allMethods, type Method } from '../../../lib/proto/methods.js';
 import { toServiceError } from './errors.js';
 import { transportOf } from './private-parts.js';
@@ -35,20 +35,34 @@ type AnyCall = Pick<UnaryCall, 'getDeadline' | 'metadata'> & {
 type SessionCall = ServerDuplexStream<Buffer, Buffer>;
 
 export function grpcHandlers(api: EncodedApi, environment: Pick<Environment, 'clock' | 'metrics'>): GrpcHandler[] {
-  const { clock } = environment;
-  const metrics = new CallMetrics(environment);
+  const { clock, metrics } = environment;
+  const calls = metrics.counter(
+    'logboom_grpc_calls_total',
+    'Completed calls, by method and reason (OK or an error reason).',
+  );
+  const seconds = metrics.histogram(
+    'logboom_grpc_call_seconds',
+    'Duration of unary calls that succeeded.',
+    latencyBoundsSeconds,
+  );
+  const openCalls = metrics.gauge('logboom_grpc_open_calls', 'Calls being served.');
+  let open = 0;
+  const ended = ({ name }: Method, reason: string): void => {
+    calls.add(1, { method: name, reason });
+    openCalls.set(--open);
+  };
 
   const unary = (method: Method) => (call: UnaryCall, respond: sendUnaryData<Buffer>) => {
     const startedMs = clock.monotonicMs();
-    metrics.began();
+    openCalls.set(++open);
     api.unary(method, call.request, incoming(call, clock)).then(
       (response) => {
-        metrics.ended(method, 'OK');
-        metrics.took(method, clock.monotonicMs() - startedMs);
+        ended(method, 'OK');
+        seconds.observe((clock.monotonicMs() - startedMs) / 1000, { method: method.name });
         respond(null, response);
       },
       (error: LogboomError) => {
-        metrics.ended(method, error.reason);
+        ended(method, error.reason);
         respond(toServiceError(error));
       },
     );
@@ -57,14 +71,14 @@ export function grpcHandlers(api: EncodedApi, environment: Pick<Environment, 'cl
   const streaming =
     <Call extends StreamCall | SessionCall>(method: Method, run: (call: Call) => Promise<void>) =>
     (call: Call) => {
-      metrics.began();
+      openCalls.set(++open);
       run(call).then(
         () => {
-          metrics.ended(method, 'OK');
+          ended(method, 'OK');
           call.end();
         },
         (error: LogboomError) => {
-          metrics.ended(method, error.reason);
+          ended(method, error.reason);
           // grpc-js takes an error event for the status of the call.
           call.emit('error', toServiceError(error));
         },
@@ -84,39 +98,6 @@ export function grpcHandlers(api: EncodedApi, environment: Pick<Environment, 'cl
     }
   };
   return allMethods.map((method) => ({ method, handle: handlerOf(method) }));
-}
-
-class CallMetrics {
-  readonly #count: Counter;
-  readonly #seconds: Histogram;
-  readonly #gauge: Gauge;
-  #open = 0;
-
-  constructor({ metrics }: Pick<Environment, 'metrics'>) {
-    this.#count = metrics.counter(
-      'logboom_grpc_calls_total',
-      'Completed calls, by method and reason (OK or an error reason).',
-    );
-    this.#seconds = metrics.histogram(
-      'logboom_grpc_call_seconds',
-      'Duration of unary calls that succeeded.',
-      latencyBoundsSeconds,
-    );
-    this.#gauge = metrics.gauge('logboom_grpc_open_calls', 'Calls being served.');
-  }
-
-  began(): void {
-    this.#gauge.set(++this.#open);
-  }
-
-  ended({ name }: Method, reason: string): void {
-    this.#count.add(1, { method: name, reason });
-    this.#gauge.set(--this.#open);
-  }
-
-  took({ name }: Method, durationMs: number): void {
-    this.#seconds.observe(durationMs / 1000, { method: name });
-  }
 }
 
 function incoming(call: AnyCall, clock: Clock): AdapterCall {

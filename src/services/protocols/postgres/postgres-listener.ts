@@ -68,8 +68,7 @@ export class PostgresListener implements Listener {
 
   /** Rejects if the connection ends with a fault, which is also reported to the client. */
   async #serve(connection: TcpConnection, isSecure: boolean): Promise<void> {
-    const { environment, configuration } = this.#parts;
-    const channel = new Channel(connection, environment.clock, configuration.ingest.receiveTimeoutMs);
+    const channel = new Channel(connection);
     const closing = new AbortController();
     closing.signal.addEventListener('abort', () => connection.stopReading(0, 0));
     const unlink = linkAbort(closing, this.#draining.signal);
@@ -81,7 +80,7 @@ export class PostgresListener implements Listener {
       const failure = asPostgresError(error);
       if (error === clientLeft) return;
       if (failure === undefined) throw error;
-      this.#metrics.failed(failure.state);
+      this.#metrics.errors.add(1, { sqlstate: failure.state });
       channel.send(report('FATAL', failure));
       await channel.flush();
       if (failure.state === SqlState.shuttingDown) return;

@@ -108,7 +108,7 @@ export class PostgresSession {
       const failure =
         known ?? new PostgresError(SqlState.internalError, "internal error: the node's log has the details");
       this.#executor.fail(failure);
-      metrics.failed(failure.state);
+      metrics.errors.add(1, { sqlstate: failure.state });
       channel.send(backend.report('ERROR', failure));
       await channel.flush();
       return false;
@@ -230,7 +230,7 @@ export class PostgresSession {
   }
 
   #execute(portal: Portal, rowsMax: number, signal: AbortSignal): Promise<void> {
-    this.#parts.metrics.executed(portal.rows === undefined ? 'session' : 'query');
+    this.#parts.metrics.executions.add(1, { kind: portal.rows === undefined ? 'session' : 'query' });
     return this.#executor.execute(portal, rowsMax, signal);
   }
 
@@ -287,24 +287,16 @@ export class PostgresSession {
 /** The metrics of PostgreSQL clients. Connections that are closed for a fault are counted with those of senders. */
 export class PostgresMetrics {
   readonly sessions: Gauge;
-  readonly #executions: Counter;
-  readonly #errors: Counter;
+  readonly executions: Counter;
+  readonly errors: Counter;
 
   constructor(metrics: Metrics) {
     this.sessions = metrics.gauge('logboom_postgres_sessions', 'Open sessions of PostgreSQL clients.');
-    this.#executions = metrics.counter(
+    this.executions = metrics.counter(
       'logboom_postgres_executions_total',
       'Statements that PostgreSQL clients executed, by kind: query, or session for SET, BEGIN, FETCH and the like.',
     );
-    this.#errors = metrics.counter('logboom_postgres_errors_total', 'Errors sent to PostgreSQL clients, by SQLSTATE.');
+    this.errors = metrics.counter('logboom_postgres_errors_total', 'Errors sent to PostgreSQL clients, by SQLSTATE.');
     this.sessions.set(0);
-  }
-
-  executed(kind: 'query' | 'session'): void {
-    this.#executions.add(1, { kind });
-  }
-
-  failed(sqlstate: SqlState): void {
-    this.#errors.add(1, { sqlstate });
   }
 }

@@ -1,13 +1,14 @@
 /** The metrics of the search index. */
 import type { Counter, Gauge, Metrics } from '../../../lib/base/ports/metrics.js';
 
-export type IndexTotals = Record<'bytes' | 'blocks' | 'unindexedRecords' | 'waitingStreams', number>;
-
 export class IndexMetrics {
   readonly rounds: Counter;
   readonly rebuilds: Counter;
   readonly failures: Counter;
-  readonly #gauges: Readonly<Record<keyof IndexTotals, Gauge>>;
+  readonly bytes: Gauge;
+  readonly blocks: Gauge;
+  readonly unindexedRecords: Gauge;
+  readonly waitingStreams: Gauge;
 
   constructor(metrics: Metrics) {
     this.rounds = metrics.counter(
@@ -22,24 +23,21 @@ export class IndexMetrics {
       'logboom_index_failures_total',
       'Times that the search index could not be extended, as on a full disk.',
     );
-    this.#gauges = {
-      bytes: metrics.gauge(
-        'logboom_index_bytes',
-        'Bytes of the files of the search index that are in use, without sealed segments.',
-      ),
-      blocks: metrics.gauge('logboom_index_blocks', 'Blocks in the search index and in searchable sealed segments.'),
-      unindexedRecords: metrics.gauge(
-        'logboom_index_unindexed_records',
-        'Unindexed records, which searches must scan. Those of the last second or two are normal, and some segments under heavy ingest or while nobody searches. The records of a follower count only once it is searched.',
-      ),
-      waitingStreams: metrics.gauge(
-        'logboom_index_waiting_streams',
-        'Streams that wait for the indexer, or whose last attempt failed.',
-      ),
-    };
-  }
-
-  report(totals: IndexTotals): void {
-    for (const [name, gauge] of Object.entries(this.#gauges)) gauge.set(totals[name as keyof IndexTotals]);
+    this.bytes = metrics.gauge(
+      'logboom_index_bytes',
+      'Bytes of the files of the search index that are in use, without sealed segments.',
+    );
+    this.blocks = metrics.gauge(
+      'logboom_index_blocks',
+      'Blocks in the search index and in searchable sealed segments.',
+    );
+    this.unindexedRecords = metrics.gauge(
+      'logboom_index_unindexed_records',
+      'Unindexed records, which searches must scan. Those of the last second or two are normal, and some segments under heavy ingest or while nobody searches. The records of a follower count only once it is searched.',
+    );
+    this.waitingStreams = metrics.gauge(
+      'logboom_index_waiting_streams',
+      'Streams that wait for the indexer, or whose last attempt failed.',
+    );
   }
 }

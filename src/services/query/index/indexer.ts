@@ -378,12 +378,10 @@ export class Indexer implements SearchIndex {
   #report({ sealedBlocks, unindexedRecords, small, large }: Survey, isBehind: boolean): void {
     const files = [...this.#catalog.files.values()];
     const waiting = isBehind ? [...(this.#failures > 0 ? small : []), ...large] : [];
-    this.#metrics.report({
-      bytes: files.reduce((sum, { fileBytes }) => sum + fileBytes, 0),
-      blocks: files.reduce((sum, { segment }) => sum + segment.blockCount, sealedBlocks),
-      unindexedRecords: Math.max(0, unindexedRecords),
-      waitingStreams: new Set(waiting.map(({ owner }) => owner)).size,
-    });
+    this.#metrics.bytes.set(files.reduce((sum, { fileBytes }) => sum + fileBytes, 0));
+    this.#metrics.blocks.set(files.reduce((sum, { segment }) => sum + segment.blockCount, sealedBlocks));
+    this.#metrics.unindexedRecords.set(Math.max(0, unindexedRecords));
+    this.#metrics.waitingStreams.set(new Set(waiting.map(({ owner }) => owner)).size);
   }
 
   readonly #warnOfFiles = (error: unknown): undefined => {

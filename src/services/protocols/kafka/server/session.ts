@@ -3,10 +3,8 @@
  * handler.
  */
 import { setMaxListeners } from 'node:events';
-import type { Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
-import type { Clock } from '../../../../lib/base/ports/clock.js';
 import { digestOf, probeName } from '../cluster/address-probe.js';
 import { consumerGroupHeartbeat } from '../groups/messages.js';
 import { ErrorCode } from '../wire/error-codes.js';
@@ -54,7 +52,6 @@ export class KafkaSession {
   #failure: unknown;
 
   constructor({ parts, handlers, metrics, memory, clusterId }: KafkaSessionParts, connection: TcpConnection) {
-    const { environment, configuration, authenticator } = parts;
     const { socket } = connection;
     const onFailure = (error: unknown): void => {
       this.#failure ??= error;
@@ -64,9 +61,8 @@ export class KafkaSession {
     this.#metrics = metrics;
     this.#connection = connection;
     this.#frames = new KafkaFrameReader(parts, connection, memory);
-    const timeoutMs = configuration.ingest.receiveTimeoutMs;
-    this.#responses = new ResponseQueue({ socket, clock: environment.clock, timeoutMs, onFailure });
-    this.#sasl = new Sasl(authenticator, onFailure);
+    this.#responses = new ResponseQueue(connection, onFailure);
+    this.#sasl = new Sasl(parts.authenticator, onFailure);
     const greet = handler(apiVersions, ({ clientSoftwareName }) => {
       this.#software ||= clientSoftwareName;
       const clusterDigest = clientSoftwareName === probeName ? digestOf(clusterId()) : '';
@@ -255,26 +251,20 @@ export function shareGroupHandler({ faults }: KafkaParts): Handler {
 /** The bytes of a response, or undefined if the request gets none. */
 type EncodedResponse = readonly Uint8Array[] | undefined;
 
-interface ResponseQueueParts {
-  readonly socket: Socket;
-  readonly clock: Clock;
-  /** The time limit for sending one response. */
-  readonly timeoutMs: number;
-  /** This callback must destroy the socket. */
-  readonly onFailure: (error: unknown) => void;
-}
-
 /** The next request of a connection is not read while this many are unanswered. */
 const pendingMax = 64;
 
 /** Sends the responses of a connection in the order of its requests. */
 class ResponseQueue {
-  readonly #parts: ResponseQueueParts;
+  readonly #connection: TcpConnection;
+  readonly #onFailure: (error: unknown) => void;
   /** A promise for each pending response, oldest first. Each resolves when its response is sent or abandoned. */
   readonly #pending: Promise<void>[] = [];
 
-  constructor(parts: ResponseQueueParts) {
-    this.#parts = parts;
+  /** @param onFailure must destroy the socket */
+  constructor(connection: TcpConnection, onFailure: (error: unknown) => void) {
+    this.#connection = connection;
+    this.#onFailure = onFailure;
   }
 
   /**
@@ -286,8 +276,8 @@ class ResponseQueue {
     response.catch(() => {});
     const sent = this.allSent()
       .then(() => response)
-      .then((pieces) => pieces && this.#write(pieces))
-      .catch(this.#parts.onFailure)
+      .then((pieces) => pieces && this.#connection.write(pieces))
+      .catch(this.#onFailure)
       .finally(() => void this.#pending.shift());
     this.#pending.push(sent);
     return sent;
@@ -301,26 +291,4 @@ class ResponseQueue {
   allSent(): Promise<void> {
     return this.#pending.at(-1) ?? Promise.resolve();
   }
-
-  #write(pieces: readonly Uint8Array[]): Promise<void> {
-    const { socket, clock, timeoutMs, onFailure } = this.#parts;
-    if (!socket.writable) return Promise.resolve();
-    return new Promise((resolve) => {
-      const timer = clock.setTimer(timeoutMs, () => onFailure(notRead(timeoutMs)));
-      const onDone = (): void => {
-        timer.cancel();
-        socket.off('close', onDone);
-        resolve();
-      };
-      socket.on('close', onDone).cork();
-      for (const [index, piece] of pieces.entries())
-        socket.write(piece, index === pieces.length - 1 ? onDone : undefined);
-      socket.uncork();
-    });
-  }
-}
-
-function notRead(timeoutMs: number): LogboomError {
-  const message = `the client did not read an answer within ingest.receiveTimeoutMs (${timeoutMs} ms)`;
-  return new LogboomError('DEADLINE_EXCEEDED', message);
 }

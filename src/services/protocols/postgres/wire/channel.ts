@@ -1,7 +1,5 @@
 /** The messages of one connection, in both directions. */
-import { LogboomError } from '../../../../lib/base/errors.js';
 import { protocolViolation } from './sql-state.js';
-import type { Clock } from '../../../../lib/base/ports/clock.js';
 import type { TcpConnection } from '../../common/tcp-server.js';
 
 export interface PostgresFrame {
@@ -20,18 +18,13 @@ const aheadBytesMax = 64 * 1024;
 
 export class Channel {
   readonly connection: TcpConnection;
-  readonly #clock: Clock;
-  readonly #timeoutMs: number;
   #unread: Buffer = Buffer.alloc(0);
   #isFilling = false;
   #unsent: Uint8Array[] = [];
   #unsentBytes = 0;
 
-  /** @param timeoutMs the time that the client has to read the bytes of one `flush` */
-  constructor(connection: TcpConnection, clock: Clock, timeoutMs: number) {
+  constructor(connection: TcpConnection) {
     this.connection = connection;
-    this.#clock = clock;
-    this.#timeoutMs = timeoutMs;
   }
 
   get hasUnread(): boolean {
@@ -93,23 +86,9 @@ export class Channel {
 
   /** Resolves when the kernel has the bytes, or the connection is closed. @throws LogboomError DEADLINE_EXCEEDED */
   async flush(): Promise<void> {
-    const { socket } = this.connection;
     const bytes = Buffer.concat(this.#unsent);
     [this.#unsent, this.#unsentBytes] = [[], 0];
-    if (bytes.length === 0 || !socket.writable) return;
-    await new Promise<void>((resolve, reject) => {
-      const timer = this.#clock.setTimer(this.#timeoutMs, () => {
-        const message = `the client did not read an answer within ingest.receiveTimeoutMs (${this.#timeoutMs} ms)`;
-        reject(new LogboomError('DEADLINE_EXCEEDED', message));
-        socket.destroy();
-      });
-      const onDone = (): void => {
-        timer.cancel();
-        socket.off('close', onDone);
-        resolve();
-      };
-      socket.on('close', onDone).write(bytes, onDone);
-    });
+    if (bytes.length > 0) await this.connection.write([bytes]);
   }
 
   async #smallBody(bytes: number): Promise<Buffer | undefined> {
