@@ -10,7 +10,7 @@ export type Decompress = (bytes: Uint8Array, bytesMax: number) => Uint8Array | u
 
 const chunkBytesMin = 256 * 1024;
 
-function withZlib(inflate: typeof gunzipSync, chunkSize = chunkBytesMin): Decompress {
+export function withZlib(inflate: typeof gunzipSync, chunkSize = chunkBytesMin): Decompress {
   return (bytes, maxOutputLength) => {
     try {
       return inflate(bytes, {

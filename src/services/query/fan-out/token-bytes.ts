@@ -15,8 +15,7 @@ const nameBytesMax = defaultStreamsLimits.streamNameBytesMax;
 
 export class TokenWriter {
   readonly #isTimed: boolean;
-  #bytes = Buffer.alloc(256);
-  #length = 0;
+  readonly #out = new ByteBuffer(256);
   /** The last name, and the one before it. */
   #name = new ByteBuffer(64);
   #nameBefore = new ByteBuffer(64);
@@ -28,8 +27,9 @@ export class TokenWriter {
 
   /** The values must be non-negative safe integers. */
   numbers(...values: number[]): void {
-    this.#reserve(values.length * varintBytesMax);
-    for (const value of values) this.#length = writeVarint(this.#bytes, this.#length, value);
+    const out = this.#out;
+    out.reserve(values.length * varintBytesMax);
+    for (const value of values) out.length = writeVarint(out.bytes, out.length, value);
   }
 
   appendTime(timeMs = 0): void {
@@ -54,19 +54,14 @@ export class TokenWriter {
     let at = 0;
     while (at < length && at < before.length && name.bytes[at] === before.bytes[at]) at += 1;
     this.numbers(at, length - at);
-    this.#reserve(length);
-    while (at < length) this.#bytes[this.#length++] = name.bytes[at++] as number;
+    this.#out.reserve(length);
+    this.#out.copy(name.bytes, at, length);
   }
 
   finish(): string {
-    this.#reserve(checksumBytes);
-    const end = this.#bytes.writeUInt32BE(crc32(this.#bytes.subarray(0, this.#length)), this.#length);
-    return this.#bytes.toString('base64url', 0, end);
-  }
-
-  #reserve(bytes: number): void {
-    const needed = this.#length + bytes;
-    if (needed > this.#bytes.length) this.#bytes = Buffer.concat([this.#bytes], 2 * needed);
+    const out = this.#out;
+    out.reserve(checksumBytes);
+    return out.bytes.toString('base64url', 0, out.bytes.writeUInt32BE(crc32(out.written), out.length));
   }
 }
 

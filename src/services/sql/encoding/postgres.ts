@@ -21,6 +21,8 @@ import type {
   DuckDBTimeValue,
   DuckDBValue,
 } from '@duckdb/node-api';
+import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
+import { kib } from '../../../lib/base/units.js';
 
 type Value = NonNullable<DuckDBValue>;
 /** A returned string is sent as UTF-8. */
@@ -150,19 +152,12 @@ export function valueEncoderOf({ type, typeName: name }: ResultColumn, isBinary:
   return (isBinary ? codec.binary : undefined) ?? codec.text;
 }
 
-class RowBuffer {
-  bytes = Buffer.allocUnsafeSlow(16 * 1024);
-  length = 0;
-
+class RowBuffer extends ByteBuffer {
   /** Reserves `count` bytes, and returns their offset. */
   extend(count: number): number {
     const at = this.length;
+    this.reserve(count);
     this.length += count;
-    if (this.length > this.bytes.length) {
-      const larger = Buffer.allocUnsafeSlow(Math.max(this.length, 2 * this.bytes.length));
-      this.bytes.copy(larger, 0, 0, at);
-      this.bytes = larger;
-    }
     return at;
   }
 
@@ -183,7 +178,7 @@ export function postgresEncoder(columns: readonly ResultColumn[], binary: readon
   return {
     *encode(chunk: DuckDBDataChunk) {
       const fields = encoders.map((encode, index) => ({ encode, vector: chunk.getColumnVector(index) }));
-      let buffer = new RowBuffer();
+      let buffer = new RowBuffer(16 * kib);
       for (let row = 0, { rowCount } = chunk; row < rowCount; row++) {
         const at = buffer.extend(7);
         for (const { encode, vector } of fields) {
@@ -194,8 +189,8 @@ export function postgresEncoder(columns: readonly ResultColumn[], binary: readon
         buffer.bytes.writeInt32BE(buffer.length - at - 1, at + 1);
         buffer.bytes.writeUInt16BE(fields.length, at + 5);
         if (buffer.length < pieceBytes && row + 1 < rowCount) continue;
-        yield buffer.bytes.subarray(0, buffer.length);
-        buffer = new RowBuffer();
+        yield buffer.written;
+        buffer = new RowBuffer(16 * kib);
       }
     },
   };

@@ -1,4 +1,5 @@
 /** Sends long responses to callers that may be slow. */
+import { orAborted } from '../../../../lib/async/abort.js';
 import type { Clock, Timer } from '../../../../lib/base/ports/clock.js';
 import { Lanes } from '../../../../lib/async/lanes.js';
 import type { Semaphore } from '../../../../lib/async/semaphore.js';
@@ -8,14 +9,7 @@ import type { Exchange } from './exchange.js';
 export function write({ response, signal }: Exchange, bytes: Uint8Array | string): Promise<void> {
   signal.throwIfAborted();
   if (response.write(bytes)) return Promise.resolve();
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason as Error);
-    signal.addEventListener('abort', onAbort, { once: true });
-    response.once('drain', () => {
-      signal.removeEventListener('abort', onAbort);
-      resolve();
-    });
-  });
+  return orAborted(new Promise<void>((resolve) => response.once('drain', resolve)), signal);
 }
 
 /** Limits the memory of responses that are being sent, which the API's own budget no longer counts. */

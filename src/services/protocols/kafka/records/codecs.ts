@@ -3,6 +3,7 @@ import { gunzipSync } from 'node:zlib';
 import { decompressZstd } from '../../../../lib/zstd/sync.js';
 import { asBuffer } from '../../../../lib/base/byte-buffer.js';
 import { loadCodec, unlz4, unsnappy } from '../../../ingest/block-codecs.js';
+import { withZlib } from '../../../ingest/content-encoding.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { batchTooLarge, invalidBatch } from './refusal.js';
 
@@ -12,7 +13,7 @@ type Decompress = (bytes: Buffer, bytesMax: number) => Uint8Array | undefined;
 /** The index is the codec's number in a batch's attributes. */
 const codecs: readonly (readonly [name: string, decompress: Decompress])[] = [
   ['none', (bytes, bytesMax) => (bytes.length > bytesMax ? undefined : bytes)],
-  ['gzip', gunzip],
+  ['gzip', withZlib(gunzipSync, 64 * 1024)],
   ['snappy', unsnappy],
   ['lz4', unlz4],
   ['zstd', decompressZstd],
@@ -36,13 +37,4 @@ export function decompress(codec: number, bytes: Buffer, bytesMax: number): Buff
   }
   if (content === undefined) throw batchTooLarge(bytesMax);
   return asBuffer(content);
-}
-
-function gunzip(bytes: Buffer, maxOutputLength: number): Buffer | undefined {
-  try {
-    return gunzipSync(bytes, { maxOutputLength, chunkSize: 64 * 1024 });
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') return undefined;
-    throw error;
-  }
 }
