@@ -28,40 +28,19 @@ const retryAfterMs = 1000;
  * before it has read the message. The message is then read here: grpc-js has one limit of size for all methods, no bound on
  * what all calls hold together, and would decompress on the main thread.
  */
-export function otlpGrpcHandler(parts: Parts): GrpcHandler {
-  const exports = new Exports(parts);
-  const errors = new ErrorReporter(parts.environment);
-  return {
-    method: { path: '/opentelemetry.proto.collector.logs.v1.LogsService/Export', kind: 'clientStream' },
-    takesBasic: true,
-    handle: (call: Call, respond: sendUnaryData<Buffer>) =>
-      void exports.serve(call).then(
-        (response) => respond(null, response),
-        (error: unknown) => respond(statusOf(errors.publicError(error, 'Export'))),
-      ),
-  };
-}
+export function otlpGrpcHandler({ environment, configuration, sink }: Parts): GrpcHandler {
+  const errors = new ErrorReporter(environment);
+  const bodies = new BodyReader({
+    clock: environment.clock,
+    bodyBytesMax: sink.limits.bodyBytes,
+    receiveTimeoutMs: configuration.ingest.receiveTimeoutMs,
+    reserve: (bytes, signal) => sink.reserve(bytes, signal),
+    tryReserve: (bytes) => sink.tryReserve(bytes),
+    isMemoryAwaited: () => sink.isMemoryAwaited,
+  });
+  let arriving = 0;
 
-class Exports {
-  readonly #parts: Parts;
-  readonly #bodies: BodyReader;
-  #arriving = 0;
-
-  constructor(parts: Parts) {
-    this.#parts = parts;
-    const { environment, configuration, sink } = parts;
-    this.#bodies = new BodyReader({
-      clock: environment.clock,
-      bodyBytesMax: sink.limits.bodyBytes,
-      receiveTimeoutMs: configuration.ingest.receiveTimeoutMs,
-      reserve: (bytes, signal) => sink.reserve(bytes, signal),
-      tryReserve: (bytes) => sink.tryReserve(bytes),
-      isMemoryAwaited: () => sink.isMemoryAwaited,
-    });
-  }
-
-  async serve(call: Call): Promise<Buffer> {
-    const { sink, configuration } = this.#parts;
+  async function serve(call: Call): Promise<Buffer> {
     const transport = transportOf(call);
     if (transport === undefined)
       throw new Error('this version of grpc-js hides the stream of a call; use OTLP over HTTP');
@@ -77,7 +56,7 @@ class Exports {
       let message: Buffer;
       try {
         sink.authorize(topic, context);
-        message = await this.#read(stream, ended, releases);
+        message = await read(stream, ended, releases);
       } catch (error) {
         sink.refused(protocol, error);
         // Whatever still comes is dropped, so that the stream can end.
@@ -98,26 +77,36 @@ class Exports {
   }
 
   /** Returns the message with its prefix. Adds the functions that release its memory to `releases`. */
-  async #read(stream: ServerHttp2Stream, ended: AbortController, releases: (() => void)[]): Promise<Buffer> {
-    if (this.#arriving >= arrivingCallsMax) {
+  async function read(stream: ServerHttp2Stream, ended: AbortController, releases: (() => void)[]): Promise<Buffer> {
+    if (arriving >= arrivingCallsMax) {
       throw new LogboomError(
         'QUEUE_FULL',
         `${arrivingCallsMax} exports, which is the limit, are arriving or wait for memory; send again later`,
       );
     }
-    const { bodyBytes } = this.#parts.sink.limits;
+    const { bodyBytes } = sink.limits;
     // An oversized message is refused early if the first chunk has the whole prefix. Otherwise the body reader enforces
     // the limit.
     stream.once('data', (first: Buffer) => {
       if (first.length >= prefixBytes && first.readUInt32BE(1) > bodyBytes) ended.abort(bodyTooLarge(bodyBytes));
     });
-    this.#arriving += 1;
-    const message = await this.#bodies
+    arriving += 1;
+    const message = await bodies
       .read({ request: stream, bytesMax: undefined, signal: ended.signal, releases, onReady: () => {} })
-      .finally(() => (this.#arriving -= 1));
+      .finally(() => (arriving -= 1));
     if (message.length >= prefixBytes && message.readUInt32BE(1) === message.length - prefixBytes) return message;
     throw new LogboomError('INVALID_ARGUMENT', 'the call does not hold exactly one message');
   }
+
+  return {
+    method: { path: '/opentelemetry.proto.collector.logs.v1.LogsService/Export', kind: 'clientStream' },
+    takesBasic: true,
+    handle: (call: Call, respond: sendUnaryData<Buffer>) =>
+      void serve(call).then(
+        (response) => respond(null, response),
+        (error: unknown) => respond(statusOf(errors.publicError(error, 'Export'))),
+      ),
+  };
 }
 
 function statusOf(error: LogboomError): { code: number; details: string; metadata: Metadata } {

@@ -79,7 +79,7 @@ async function page(searches: Searches, exchange: Exchange, query: QueryParamete
   const stepMs = lengthMsOf(query, 'step');
   if (stepMs !== undefined && time.fields.startUnixNanos === undefined)
     throw badParameter('since', 'is needed with step');
-  const { messages, rest } = await searches.query(exchange, {
+  const { messages, rest } = await searches.gather('Query', exchange, {
     query: needed(query, 'query'),
     topics: query.list('topic'),
     ...time.fields,
@@ -165,7 +165,7 @@ async function sources(searches: Searches, exchange: Exchange, parameters: URLSe
 async function patterns(searches: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
   const query = new UrlParameters(parameters, searchParameters.patterns);
   const each = isSet(query, 'each');
-  const { messages, rest } = await searches.patterns(exchange, {
+  const { messages, rest } = await searches.gather('FindPatterns', exchange, {
     query: query.text('query') ?? '{}',
     topics: query.list('topic'),
     ...requestedTimeOf(query, searches.parts.environment.clock.wallMs()).fields,
@@ -188,7 +188,7 @@ async function context(searches: Searches, exchange: Exchange, parameters: URLSe
   const query = new UrlParameters(parameters, searchParameters.context);
   const format = formatOf(query);
   for (const name of ['topic', 'shard', 'seq'] as const) needed(query, name);
-  const { messages, rest } = await searches.context(exchange, {
+  const { messages, rest } = await searches.gather('GetSourceContext', exchange, {
     topic: query.text('topic'),
     shard: query.count('shard', topicShardsMax - 1),
     seqs: [query.count('seq') ?? 0],

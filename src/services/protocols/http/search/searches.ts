@@ -10,7 +10,7 @@ import {
   QueryResponse,
   TailQueryResponse,
 } from '../../../../lib/proto/generated/logboom/v1/query.js';
-import type { RequestInit } from '../../../../lib/proto/methods.js';
+import type { RequestInit, ResponseOf } from '../../../../lib/proto/methods.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange } from '../server/exchange.js';
 import type { ResumableTail } from '../server/following.js';
@@ -36,12 +36,14 @@ interface Shape<Response> {
   readonly items: readonly number[];
 }
 
-const shapes = {
-  query: { codec: QueryResponse, items: [2, 3] },
-  tail: { codec: TailQueryResponse, items: [2] },
-  sources: { codec: ListSourcesResponse, items: [1, 2] },
-  patterns: { codec: FindPatternsResponse, items: [2, 3] },
-  context: { codec: GetSourceContextResponse, items: [2] },
+type Streamed = 'Query' | 'FindPatterns' | 'GetSourceContext';
+
+const shapes: { [Name in Streamed | 'TailQuery' | 'ListSources']: Shape<ResponseOf<Name>> } = {
+  Query: { codec: QueryResponse, items: [2, 3] },
+  TailQuery: { codec: TailQueryResponse, items: [2] },
+  ListSources: { codec: ListSourcesResponse, items: [1, 2] },
+  FindPatterns: { codec: FindPatternsResponse, items: [2, 3] },
+  GetSourceContext: { codec: GetSourceContextResponse, items: [2] },
 };
 
 /**
@@ -64,26 +66,25 @@ export class Searches {
    * Collects the whole page first, so that a failure gets its HTTP status, and a slow caller does not hold a query
    * slot.
    */
-  query({ context }: Exchange, request: RequestInit<'Query'>): Promise<EncodedResult<QueryResponse>> {
-    return gathered(shapes.query, this.parts.api.streamEncoded('Query', request, context));
-  }
-
-  context(
+  async gather<Name extends Streamed>(
+    name: Name,
     { context }: Exchange,
-    request: RequestInit<'GetSourceContext'>,
-  ): Promise<EncodedResult<GetSourceContextResponse>> {
-    return gathered(shapes.context, this.parts.api.streamEncoded('GetSourceContext', request, context));
-  }
-
-  patterns({ context }: Exchange, request: RequestInit<'FindPatterns'>): Promise<EncodedResult<FindPatternsResponse>> {
-    return gathered(shapes.patterns, this.parts.api.streamEncoded('FindPatterns', request, context));
+    request: RequestInit<Name>,
+  ): Promise<EncodedResult<ResponseOf<Name>>> {
+    const shape: Shape<ResponseOf<Name>> = shapes[name];
+    let result = skimmed(shape, new Uint8Array());
+    for await (const message of this.parts.api.streamEncoded(name, request, context)) {
+      const { messages, count, rest } = skimmed(shape, message);
+      result = { messages: [...result.messages, ...messages], count: result.count + count, rest };
+    }
+    return result;
   }
 
   async sources(
     { context }: Exchange,
     request: RequestInit<'ListSources'>,
   ): Promise<EncodedResult<ListSourcesResponse>> {
-    return skimmed(shapes.sources, await this.parts.api.callEncoded('ListSources', request, context));
+    return skimmed(shapes.ListSources, await this.parts.api.callEncoded('ListSources', request, context));
   }
 
   tail(request: RequestInit<'TailQuery'>): ResumableTail<EncodedResult<TailQueryResponse>> {
@@ -91,7 +92,7 @@ export class Searches {
     return {
       async *open(tailToken = request.tailToken, context) {
         for await (const message of api.streamEncoded('TailQuery', { ...request, tailToken }, context))
-          yield skimmed(shapes.tail, message);
+          yield skimmed(shapes.TailQuery, message);
       },
       tokenOf: ({ rest }) => rest.tailToken,
     };
@@ -143,18 +144,6 @@ export class Searches {
       return work();
     });
   }
-}
-
-async function gathered<Response>(
-  shape: Shape<Response>,
-  stream: AsyncIterable<Uint8Array>,
-): Promise<EncodedResult<Response>> {
-  let result = skimmed(shape, new Uint8Array());
-  for await (const message of stream) {
-    const { messages, count, rest } = skimmed(shape, message);
-    result = { messages: [...result.messages, ...messages], count: result.count + count, rest };
-  }
-  return result;
 }
 
 function skimmed<Response>({ codec, items }: Shape<Response>, message: Uint8Array): EncodedResult<Response> {

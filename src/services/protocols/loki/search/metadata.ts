@@ -61,7 +61,7 @@ export async function indexStats(searches: Searches, request: LokiRequest): Prom
 export async function detectedFields(searches: Searches, request: LokiRequest): Promise<void> {
   const { exchange, parameters } = request;
   const limit = request.limit('limit', request.limit('field_limit', 1000));
-  const { messages, rest } = await searches.query(exchange, {
+  const { messages, rest } = await searches.gather('Query', exchange, {
     query: inLokiMode(parameters.text('query') ?? '{}'),
     ...request.tenants,
     ...rangeFields(request.range()),
@@ -75,7 +75,7 @@ export async function detectedFields(searches: Searches, request: LokiRequest): 
 
 export async function patterns(searches: Searches, request: LokiRequest): Promise<void> {
   const range = request.range();
-  const { messages, rest } = await searches.patterns(request.exchange, {
+  const { messages, rest } = await searches.gather('FindPatterns', request.exchange, {
     query: inLokiMode(request.query()),
     ...request.tenants,
     ...rangeFields(range),
@@ -182,7 +182,7 @@ export async function volumeRange(searches: Searches, request: LokiRequest): Pro
   const sumBy: SumBy = async (labels, required) => {
     // The line break ends a comment.
     const log = `${request.query()}\n${required.map((name) => `| (${name}!="")`).join(' ')}`;
-    const { messages, rest } = await searches.query(request.exchange, {
+    const { messages, rest } = await searches.gather('Query', request.exchange, {
       query: inLokiMode(`sum by (${labels.join(', ')}) (bytes_over_time(${log} [${stepMs}ms]))`),
       ...request.tenants,
       ...rangeFields({ startNanos, endNanos }),

@@ -59,7 +59,7 @@ async function respond(
     direction: request.direction(),
     limit,
   };
-  const { messages, count, rest } = await searches.query(exchange, asked);
+  const { messages, count, rest } = await searches.gather('Query', exchange, asked);
   const type = metricTypes[rest.type] ?? 'streams';
   const warnings = lokiWarningsOf(
     rest.gaps,
@@ -129,7 +129,11 @@ async function topicWarning(
   const asked = { ...tenants, ...rangeFields({ ...range, startNanos }), direction: 1, limit: 1 } as const;
   try {
     for (const probe of plan.probes) {
-      const { count } = await searches.query(exchange, { ...asked, query: inLokiMode(probe), allowPartial: true });
+      const { count } = await searches.gather('Query', exchange, {
+        ...asked,
+        query: inLokiMode(probe),
+        allowPartial: true,
+      });
       if (count > 0) return hiddenTopicWarning;
     }
     return false;
@@ -147,7 +151,7 @@ export async function tail(searches: Searches, request: LokiRequest): Promise<vo
   const asked = { query: inLokiMode(request.query()), ...request.tenants };
   const startUnixNanos = asField(request.time('start') ?? request.range().startNanos);
   const limit = request.limit('limit', 100);
-  const history = await searches.query(exchange, { ...asked, startUnixNanos, limit, direction: 1 });
+  const history = await searches.gather('Query', exchange, { ...asked, startUnixNanos, limit, direction: 1 });
   const send = async (
     to: SendingSocket,
     job: Pick<ResultJob, 'messages' | 'listing'>,
