@@ -23,7 +23,7 @@ import { countPage, isCount } from './count-page.js';
 import { LocalSearches } from './local-searches.js';
 import { logPage } from './log-page.js';
 import { metricResult, type MetricParts } from './metric-result.js';
-import { matchingShards, parseInWorker } from './plan.js';
+import { parseInWorker } from './plan.js';
 import { withProgress } from './progress.js';
 import { QueryRun } from './query-run.js';
 import { byOf, invalidField, limitOf, timeOf } from './requests.js';
@@ -170,12 +170,7 @@ async function sourceList(parts: QueryParts, run: QueryRun, request: ListSources
   if (query.type !== 'log' || query.stages.length > 0) {
     throw invalidField('selector', 'must be a selector alone, such as {app="web"}');
   }
-  const { shards, gaps } = await matchingShards(
-    { ...parts, ...run.permit },
-    { ...request, text: selector, query },
-    run.context,
-  );
-  for (const gap of gaps) run.miss(gap);
+  const { shards } = await run.listShards(parts, { ...request, text: selector, query });
 
   const held = partialsOf(run.permit.workers, { search, limits: parts.configuration.query }, signal);
   await run.searchTogether([

@@ -11,7 +11,6 @@ import { pushedDown } from '../metrics/push-down.js';
 import type { SampleLimits } from '../metrics/sample-table.js';
 import { buffersOf, partialsOf, type Partials } from '../shard/partials.js';
 import { evaluateTask, joinSeriesTask } from '../shard/pool-tasks.js';
-import { matchingShards } from './plan.js';
 import type { QueryOutput, QueryRun, JointJob } from './query-run.js';
 import { invalidField, stepsOf } from './requests.js';
 import type { PinnedShard } from './shards.js';
@@ -45,12 +44,7 @@ export async function metricResult(
   if (request.pageToken !== '')
     throw invalidField('page_token', 'is for log queries, and for counts with a time budget; this query has no pages');
   const steps = stepsOf(request, parts.environment.clock.wallMs());
-  const { byLeaf, gaps } = await matchingShards(
-    { ...parts, ...run.permit },
-    { ...request, text: query, query: parsed },
-    run.context,
-  );
-  for (const gap of gaps) run.miss(gap);
+  const { byLeaf } = await run.listShards(parts, { ...request, text: query, query: parsed });
 
   const pass = passOf(parts, request, byLeaf);
   return pushedDown(parsed).some(({ range }) => range.isReduced)

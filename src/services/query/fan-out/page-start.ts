@@ -4,7 +4,6 @@ import type { QueryRequest } from '../../../lib/proto/generated/logboom/v1/query
 import type { QueryParts } from '../common/parts.js';
 import type { Query } from '../common/syntax.js';
 import { decodeQueryPageToken, type PageScope, type PageStart } from './page-token.js';
-import { matchingShards } from './plan.js';
 import type { QueryRun } from './query-run.js';
 import { readPermission } from './shard-listing.js';
 import { gapOf, shardOf } from './shards.js';
@@ -16,12 +15,7 @@ export async function pageStartOf(
   { query, scope }: { readonly query: Query; readonly scope: PageScope },
 ): Promise<PageStart> {
   if (request.pageToken !== '') return laterStart(run, scope, request);
-  const { shards, gaps } = await matchingShards(
-    { ...parts, ...run.permit },
-    { ...request, text: request.query, query },
-    run.context,
-  );
-  for (const gap of gaps) run.miss(gap);
+  const { shards, gaps } = await run.listShards(parts, { ...request, text: request.query, query });
   return { shards, isPartial: gaps.length > 0 };
 }
 

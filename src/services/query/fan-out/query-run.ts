@@ -7,6 +7,7 @@ import type { PartitionId } from '../../../lib/base/ids.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Gap, QueryStats, ResultType, Searched } from '../../../lib/proto/generated/logboom/v1/query.js';
+import type { QueryParts } from '../common/parts.js';
 import type { EncodedHit, SeqRange } from '../common/records.js';
 import {
   noSearchStats,
@@ -16,9 +17,10 @@ import {
   type ShardSearch,
 } from '../common/shard-search.js';
 import type { QueryPermit } from './admission.js';
+import { matchingShards, type MatchingShards } from './plan.js';
 import { Tally } from './progress.js';
 import type { RoutedSearches } from './routed-searches.js';
-import { readPermission } from './shard-listing.js';
+import { readPermission, type ListingRequest } from './shard-listing.js';
 import { shardsAtOnce, ShardSearches, type ShardTurn } from './shard-searches.js';
 import {
   errorOfGap,
@@ -30,23 +32,17 @@ import {
   type ShardGroup,
 } from './shards.js';
 
-export interface ShardJob {
-  readonly shard: PinnedShard;
-  /** The run calls this when the job starts. */
-  search(): ShardSearch;
-  /** Returns the time beyond which hits are no longer needed, since other shards have filled the page. */
-  readonly untilNanos?: () => bigint | undefined;
-  /** The run does not call this if the shard becomes a gap. */
-  take(result: ShardResult): void | Promise<void>;
-}
-
 /** A search of sorted shards, of which each node takes its own together. The methods are called for each such group. */
-export interface JointJob extends Pick<ShardJob, 'untilNanos'> {
+export interface JointJob {
   readonly shards: readonly PinnedShard[];
   /** The time budget of the job's page, which learns what each group has left. */
   readonly budget?:
     { of(group: ShardGroup): ShardBudget; add(group: ShardGroup, rest: ShardRest | undefined): void } | undefined;
+  /** Returns the time beyond which hits are no longer needed, since other shards have filled the page. */
+  readonly untilNanos?: () => bigint | undefined;
+  /** The run calls this when the group's search starts. */
   search(group: ShardGroup): ShardSearch;
+  /** The run does not call this for a shard that becomes a gap. */
   take(result: ShardResult, group: ShardGroup): void | Promise<void>;
 }
 
@@ -142,6 +138,13 @@ export class QueryRun {
     return this.#deleted.has(shard);
   }
 
+  /** Pins the shards that the query can match. Those that cannot be reached are missed. */
+  async listShards(parts: QueryParts, request: ListingRequest & { readonly text: string }): Promise<MatchingShards> {
+    const listing = await matchingShards({ ...parts, ...this.permit }, request, this.context);
+    for (const gap of listing.gaps) this.miss(gap);
+    return listing;
+  }
+
   /** Records a shard that cannot be searched. @throws LogboomError unless partial results are allowed */
   miss(gap: Gap, cause?: LogboomError): void {
     if (!this.#allowsPartial) throw errorOfGap(gap, cause);
@@ -152,11 +155,6 @@ export class QueryRun {
   lose(shard: PinnedShard, { fromSeq, toSeq }: SeqRange): void {
     const message = `Retention deleted the records from seq ${fromSeq} to ${toSeq - 1} after the query began.`;
     this.#note({ ...gapOf(shard, { reason: 'RECORD_TRIMMED', message }), fromSeq, toSeq });
-  }
-
-  /** Searches each shard by itself. Empty shards are skipped. */
-  search(jobs: readonly ShardJob[]): Promise<void> {
-    return this.searchTogether(jobs.map((job) => ({ ...job, shards: [job.shard] })));
   }
 
   /** Empty shards are skipped. */

@@ -11,7 +11,7 @@ import { isLokiMode } from '../common/modes.js';
 import type { QueryParts } from '../common/parts.js';
 import { allTime, type TimeRange } from '../common/records.js';
 import type { QueryRuns } from '../fan-out/fan-out.js';
-import { matchingShards, parseInWorker } from '../fan-out/plan.js';
+import { parseInWorker } from '../fan-out/plan.js';
 import { withProgress } from '../fan-out/progress.js';
 import type { QueryRun } from '../fan-out/query-run.js';
 import { invalidField, timeOf } from '../fan-out/requests.js';
@@ -52,12 +52,7 @@ async function computePatterns(
   const asked = timeOf(request);
   const parsed = await parseInWorker(run.permit, query, run.context.signal);
   if (parsed.type !== 'log') throw invalidField('query', 'must be a log query, such as {app="web"} |= "error"');
-  const listing = await matchingShards(
-    { ...parts, ...run.permit },
-    { ...request, text: query, query: parsed },
-    run.context,
-  );
-  for (const gap of listing.gaps) run.miss(gap);
+  const listing = await run.listShards(parts, { ...request, text: query, query: parsed });
   const shards = listing.shards.filter(({ firstSeq, nextSeq }) => nextSeq > firstSeq);
   const source = { run, limits, query, shards };
 

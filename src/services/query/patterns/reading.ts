@@ -13,7 +13,7 @@ import type { QueryParts } from '../common/parts.js';
 import type { TimeRange } from '../common/records.js';
 import type { HitKey, ShardResult } from '../common/shard-search.js';
 import { shardsAtOnce } from '../fan-out/shard-searches.js';
-import type { JointJob, QueryRun, ShardJob } from '../fan-out/query-run.js';
+import type { JointJob, QueryRun } from '../fan-out/query-run.js';
 import type { PinnedShard } from '../fan-out/shards.js';
 import { evaluateTask } from '../shard/pool-tasks.js';
 import { joinedScans, type Cell } from './cells.js';
@@ -138,7 +138,7 @@ export async function readCells(
   const paged = scanned === undefined ? cells : cells.filter(({ scan }) => scan === undefined);
   const cursors = paged.map((cell) => new Cursor(source, cell, originNanos, usage));
   for (let open = cursors; open.length > 0 && usage.bytes <= usage.bytesMax;) {
-    await source.run.search(open.map((cursor) => cursor.nextPage()));
+    await source.run.searchTogether(open.map((cursor) => cursor.nextPage()));
     open = open.filter(({ hasMore }) => hasMore);
   }
   return [...(scanned ?? []), ...cursors.map((cursor) => cursor.result())];
@@ -157,8 +157,8 @@ async function scanCells(
   const scans = joinedScans(cells).map((scan) => ({ ...scan, pages: [] as Uint8Array[] }));
   const cellCount = scans.reduce((sum, scan) => sum + scan.cells.length, 0);
   let { bytes, records } = usage;
-  const jobs = scans.map(({ shard, cells: own, time, leftOut, pages }): ShardJob => ({
-    shard,
+  const jobs = scans.map(({ shard, cells: own, time, leftOut, pages }): JointJob => ({
+    shards: [shard],
     search() {
       const bytesMax = Math.floor(usage.bytesMax * Math.max(1 / shardsAtOnce.large, own.length / cellCount));
       return { type: 'shapes', query, time, leftOut, originNanos, bytesMax };
@@ -170,7 +170,7 @@ async function scanCells(
     },
   }));
   try {
-    await run.search(jobs);
+    await run.searchTogether(jobs);
   } catch (error) {
     run.context.signal.throwIfAborted();
     if (isLogboomError(error, 'INVALID_ARGUMENT')) return undefined;
@@ -212,7 +212,7 @@ class Cursor {
     this.#fromSeq = cell.shard.firstSeq;
   }
 
-  nextPage(): ShardJob {
+  nextPage(): JointJob {
     const { query, limits } = this.#source;
     const { shard, spans, quota } = this.#cell;
     const time = spans[this.#span] as TimeRange;
@@ -220,7 +220,7 @@ class Cursor {
     const bytesMax = Math.min(pageBytes, limits.resultBytes);
     this.hasMore = false;
     return {
-      shard: this.#after === undefined ? shard : { ...shard, firstSeq: this.#fromSeq },
+      shards: [this.#after === undefined ? shard : { ...shard, firstSeq: this.#fromSeq }],
       search: () => ({ type: 'hits', query, time, direction: 'forward', after: this.#after, limit, bytesMax }),
       take: (result) => this.#take(result),
     };

@@ -42,12 +42,6 @@ const reservedBytesMin = 2 ** 20;
 export const isRuledOut = (part: ShardPart, { time }: PartFilter): boolean =>
   time !== undefined && !touches(part, time);
 
-/** Returns the part in the form in which it must be read, or undefined if the filter rules it out. */
-function partToRead(part: ShardPart, filter: PartFilter): ShardPart | undefined {
-  if (isRuledOut(part, filter)) return undefined;
-  return part.type === 'segment' && filter.needsText === true && !part.segment.hasText ? batchesPart(part, part) : part;
-}
-
 /** Returns parts that cover the range in seq order. A bundle is opened only when the iteration reaches it. */
 export async function partsInOrder(
   walk: ShardWalk,
@@ -55,10 +49,12 @@ export async function partsInOrder(
   filter: PartFilter,
 ): Promise<Iterable<PlannedPart>> {
   function* planned(parts: Iterable<ShardPart>): Generator<PlannedPart, void, void> {
-    for (const listed of parts) {
-      const part = partToRead(listed, filter);
-      if (part?.type === 'bundle') yield* planned(part.open());
-      else yield part ?? { type: 'skipped', fromSeq: listed.fromSeq, toSeq: listed.toSeq };
+    for (const part of parts) {
+      if (isRuledOut(part, filter)) yield { type: 'skipped', fromSeq: part.fromSeq, toSeq: part.toSeq };
+      else if (part.type === 'bundle') yield* planned(part.open());
+      else if (part.type === 'segment' && filter.needsText === true && !part.segment.hasText)
+        yield batchesPart(part, part);
+      else yield part;
     }
   }
   const listed = walk.index.segmentsOf(walk.shard.stream(), { range, time: filter.time });
