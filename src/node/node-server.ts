@@ -103,9 +103,9 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
 type NodeServices = { readonly [Name in NodeServiceName]: NodeService<Name> | undefined };
 
 export class NodeServer {
+  readonly storage: NodeStorage;
+  readonly health: Health;
   readonly #parts: NodeServerParts;
-  readonly #storage: NodeStorage;
-  readonly #health: Health;
   readonly #stops: StopSequence;
   readonly #drain = new AbortController();
   #startedUnixMs = 0;
@@ -134,27 +134,19 @@ export class NodeServer {
     // Every session and every tail listens to this signal; Node would take more than ten listeners for a leak.
     setMaxListeners(0, this.#drain.signal);
     this.#stops = new StopSequence(environment.logger);
-    this.#health = this.#makeHealth();
-    this.#storage = new NodeStorage({
+    this.health = this.#makeHealth();
+    this.storage = new NodeStorage({
       ...parts,
       advertisedAddresses: this.#addressesAt(configuration.port),
       holdsOf: async (stream) => this.#groups?.holds.of(stream),
       onDirectory: async () => {
         // Health checks start early, because the node may wait long for others. A supervisor should find it alive but
         // not ready meanwhile.
-        this.#health.run();
-        this.#stops.push(() => this.#health.stop());
+        this.health.run();
+        this.#stops.push(() => this.health.stop());
         await parts.onDirectory?.();
       },
     });
-  }
-
-  get health(): Health {
-    return this.#health;
-  }
-
-  get storage(): NodeStorage {
-    return this.#storage;
   }
 
   /** `api`, `groups` and `sql` are available once `onApi` is called. */
@@ -191,7 +183,7 @@ export class NodeServer {
   }
 
   get clusterId(): string {
-    return this.#storage.member?.enrollment.record?.clusterId ?? '';
+    return this.storage.member?.enrollment.record?.clusterId ?? '';
   }
 
   /** The addresses that clients are given. The list is empty before the node listens. */
@@ -213,17 +205,17 @@ export class NodeServer {
    * @throws LogboomError as `NodeStorage.start`
    */
   async start(): Promise<string> {
-    this.#stops.push(() => this.#storage.stop());
+    this.#stops.push(() => this.storage.stop());
     const { clock } = this.#parts.environment;
     const startedMs = clock.monotonicMs();
-    await this.#storage.start();
+    await this.storage.start();
     // Only now has the node compared its clock with those of its peers.
     this.#startedUnixMs = Math.floor(clock.wallMs() - (clock.monotonicMs() - startedMs));
-    const encodedApi = await this.#startServices(opened(this.#storage.member));
+    const encodedApi = await this.#startServices(opened(this.storage.member));
     const otherHandlers = await this.#parts.onApi?.();
-    opened(this.#storage.member).onServicesStarted();
+    opened(this.storage.member).onServicesStarted();
     const address = await this.#listen(encodedApi, otherHandlers ?? []);
-    this.#health.setPhase('serving');
+    this.health.setPhase('serving');
     return address;
   }
 
@@ -238,14 +230,10 @@ export class NodeServer {
     return this.#stops.run();
   }
 
-  get #manager(): NodeManager | undefined {
-    return this.#storage.manager;
-  }
-
   async #startServices(member: ClusterMember): Promise<EncodedApi> {
     const { environment, configuration, security, dataDirectory, makeGrpcClient } = this.#parts;
     const { clock } = environment;
-    const { nodeId } = this.#storage.directory.identity;
+    const { nodeId } = this.storage.directory.identity;
     const cluster = openClusterAccess({
       windowBudgetBytes: this.#parts.configuration.read.inFlightBytes,
       nodeId,
@@ -255,7 +243,7 @@ export class NodeServer {
       makeGrpcClient,
     });
     this.#stops.push(() => cluster.close());
-    const { space } = this.#storage;
+    const { space } = this.storage;
     const common = {
       environment,
       configuration,
@@ -265,20 +253,17 @@ export class NodeServer {
       drain: this.#drain.signal,
     };
     const parts: ServicesParts = {
+      ...this.#parts,
       ...common,
       partitions: member.partitions,
       nodeFacts: () => this.#facts(),
-      sealing: this.#storage.sealing,
+      sealing: this.storage.sealing,
       replicaOf: (id) => this.#openedManager().replicaOf(id),
-      repository: this.#storage.repository?.connection,
+      repository: this.storage.repository?.connection,
       authenticator: security.authenticator,
       methodsOf: (name) => opened<NodeService<typeof name>>(opened(this.#nodeServices)[name]).methods,
       archives: () => this.#archives ?? noArchives,
       serviceFindings: (context) => this.#serviceFindings(context),
-      verifyInWorker: this.#parts.verifyInWorker,
-      proofSecret: this.#parts.proofSecret,
-      loadRule: this.#parts.loadRule,
-      checkPipelines: this.#parts.checkPipelines,
     };
     const shared = makeSharedServices(parts);
     const { ruleWorkers } = this.#parts;
@@ -299,7 +284,7 @@ export class NodeServer {
     const { walHealth } = this.#openedManager();
     walHealth.onSpaceChanged = () => member.leadership.fitness.review();
     this.#peerChecks = member.makePeerChecks({
-      repository: repositoryProbe(this.#storage.repository, clock),
+      repository: repositoryProbe(this.storage.repository, clock),
       ping: (node, timeoutMs) => cluster.access.remote.ping(node, timeoutMs),
       takeSyncMs: () => walHealth.takeSyncMs(),
     });
@@ -323,7 +308,7 @@ export class NodeServer {
         settings: member.settings,
         peers: member.peerCalls,
         audit: services.audit,
-        tasks: () => this.#storage.retentionTasks,
+        tasks: () => this.storage.retentionTasks,
       }),
     );
     return encodedApi;
@@ -333,7 +318,7 @@ export class NodeServer {
   #startNodeServices(parts: NodeServiceParts): NodeServices {
     const { exportPorts, alertPorts, startArchives, startSearch, startSql, erasureSearch, name } = this.#parts;
     const { authenticator } = this.#parts.security;
-    const { nodeId } = this.#storage.directory.identity;
+    const { nodeId } = this.storage.directory.identity;
     const { readBudget } = parts.services;
     const pass = new PassSharing({ ...parts.cluster, clock: parts.environment.clock, authenticator, nodeId });
     this.#pass = pass;
@@ -344,7 +329,7 @@ export class NodeServer {
     const exports = exportPorts && this.#run(new ExportService({ ...parts, ...this.#groups.shared, ...exportPorts }));
     this.#archives = exports && startArchives?.({ ...parts, catalog: exports.catalog, readBudget });
     const search = startSearch && this.#run(startSearch(parts));
-    this.#storage.addPurgedPart((lsns) => search?.purge(lsns) ?? { isDone: true, waitsFor: '' });
+    this.storage.addPurgedPart((lsns) => search?.purge(lsns) ?? { isDone: true, waitsFor: '' });
     this.#sql = search && startSql && this.#run(startSql({ ...parts, archives: () => opened(this.#archives) }, search));
     const alerts = alertPorts && this.#run(new AlertService({ ...parts, ports: alertPorts, pass, authenticator }));
     const { nameTopics } = this.#parts;
@@ -356,8 +341,8 @@ export class NodeServer {
         ...parts,
         node: { id: nodeId, name },
         clusterId: () => this.clusterId,
-        sealing: this.#storage.sealing,
-        purge: (lsns) => this.#storage.purge(lsns),
+        sealing: this.storage.sealing,
+        purge: (lsns) => this.storage.purge(lsns),
         unsearched: () => partFiles.describeLeft(),
         scrubAlerts: alerts?.scrub,
         search: erasureSearch?.(parts, pass),
@@ -365,7 +350,7 @@ export class NodeServer {
       }),
     );
     const { segmentCodec: codec } = this.#parts;
-    const repository = this.#storage.repository?.connection;
+    const repository = this.storage.repository?.connection;
     return {
       AccessService: this.#access,
       GroupService: this.#groups,
@@ -384,7 +369,7 @@ export class NodeServer {
             ...parts,
             repository,
             codec,
-            sealing: this.#storage.sealing,
+            sealing: this.storage.sealing,
             copyLock: erasures.copyLock,
           }),
         ),
@@ -400,7 +385,7 @@ export class NodeServer {
   async #serviceFindings(context: CallContext): Promise<Finding[]> {
     // Every service listens to this signal, and some do so once for each node.
     setMaxListeners(0, context.signal);
-    const { settings } = opened(this.#storage.member);
+    const { settings } = opened(this.storage.member);
     const services = [
       ...Object.values(opened(this.#nodeServices)),
       { findings: this.#agentFindings },
@@ -412,7 +397,7 @@ export class NodeServer {
 
   async #listen(encodedApi: EncodedApi, otherHandlers: readonly GrpcHandler[]): Promise<string> {
     const { environment, configuration, security, makeGrpcServer } = this.#parts;
-    const { id: nodeId, linkAddress } = opened(this.#storage.member).enrollment.self;
+    const { id: nodeId, linkAddress } = opened(this.storage.member).enrollment.self;
     const self = { clusterId: this.clusterId, nodeId, linkAddress };
     const grpc = makeGrpcServer({
       self,
@@ -429,7 +414,7 @@ export class NodeServer {
     const port = await grpc.run();
     this.#stops.push(() => grpc.stop());
     this.#advertised = this.#addressesAt(port);
-    this.#storage.member?.announce(this.#advertised, this.#storage.repository?.connection);
+    this.storage.member?.announce(this.#advertised, this.storage.repository?.connection);
     this.#peerChecks?.run(opened(this.#advertised[0]));
     this.#stops.push(() => this.#peerChecks?.stop());
     return formatAddress(configuration.host, port);
@@ -442,23 +427,22 @@ export class NodeServer {
 
   #makeHealth(): Health {
     const { clock, logger } = this.#parts.environment;
-    const health = new Health({
+    return new Health({
       clock,
       replicas: () => this.#observedReplicas(),
       unreachedPartitions: () =>
-        (this.#manager?.replicas ?? [])
-          .filter(({ partitionId, leader }) => leader === 0 && this.#storage.member?.view.isJoining(partitionId))
+        (this.storage.manager?.replicas ?? [])
+          .filter(({ partitionId, leader }) => leader === 0 && this.storage.member?.view.isJoining(partitionId))
           .map(({ partitionId }) => partitionId),
-      silentNodes: () => this.#storage.member?.view.silentNodes ?? [],
-      isRemoved: () => this.#storage.member?.isRemoved ?? false,
-      isUnconfirmed: () => this.#storage.member?.isUnconfirmed ?? false,
+      silentNodes: () => this.storage.member?.view.silentNodes ?? [],
+      isRemoved: () => this.storage.member?.isRemoved ?? false,
+      isUnconfirmed: () => this.storage.member?.isUnconfirmed ?? false,
       degraded: () => this.#problem()?.message,
       onChange: (ready) => {
         this.#grpc?.setServing(ready);
-        logger.info('readiness has changed', { ready, reasons: health.readiness.reasons });
+        logger.info('readiness has changed', { ready, reasons: this.health.readiness.reasons });
       },
     });
-    return health;
   }
 
   async #runDrain(): Promise<void> {
@@ -466,10 +450,10 @@ export class NodeServer {
     const { drainMs: timeoutMs } = this.#parts.configuration.shutdown;
     const services = opened(this.#services);
     logger.info('the node is draining calls in flight', { timeoutMs });
-    this.#health.setPhase('draining');
+    this.health.setPhase('draining');
     await this.#peerChecks?.stop();
     // The node resigns while it still forwards requests, so that they reach the new leaders.
-    await this.#storage.member?.leadership.resign();
+    await this.storage.member?.leadership.resign();
     void services.admission.close();
     this.#drain.abort(shuttingDown());
     const left = opened(this.#grpc).drain();
@@ -480,18 +464,18 @@ export class NodeServer {
       logger.warn('drain timed out; cancelling the remaining calls', { timeoutMs });
       services.calls.abortAll();
       // Aborting a call does not end a proposal that waits for a majority.
-      await this.#manager?.drain(0);
+      await this.storage.manager?.drain(0);
       await ended;
     }
     const leaving = new AbortController();
     void left.then(() => leaving.abort());
     await sleep(clock, leaveMs, leaving.signal);
-    await this.#manager?.drain(timeoutMs);
+    await this.storage.manager?.drain(timeoutMs);
   }
 
   *#observedReplicas(): Iterable<ObservedReplica> {
-    const { member } = this.#storage;
-    for (const replica of this.#manager?.replicas ?? []) {
+    const { member } = this.storage;
+    for (const replica of this.storage.manager?.replicas ?? []) {
       const { partitionId, lsns, leader, fault, waitsForSpace } = replica;
       // A replica that is joining or leaving is no reason to send clients elsewhere: its group does not count on it.
       if (member?.view.isSettled(partitionId) === false) continue;
@@ -503,13 +487,13 @@ export class NodeServer {
 
   #problem(): NodeFacts['problem'] {
     if (this.#drain.signal.aborted) return { code: 'SHUTTING_DOWN', message: 'draining' };
-    if (this.#storage.space.isFull) {
+    if (this.storage.space.isFull) {
       return {
         code: 'DISK_FULL',
         message: 'disk full: free space fell below disk.lowWaterMarkBytes',
       };
     }
-    const refusal = this.#manager?.walHealth.appendsRefused();
+    const refusal = this.storage.manager?.walHealth.appendsRefused();
     return refusal && { code: refusal.reason, message: refusal.message };
   }
 
@@ -517,32 +501,32 @@ export class NodeServer {
     const { name, version, dataDirectory, memoryRssBytes } = this.#parts;
     const { clock } = this.#parts.environment;
     return {
-      identity: this.#storage.directory.identity,
+      identity: this.storage.directory.identity,
       clusterId: this.clusterId,
       name,
       version,
       startedUnixMs: this.#startedUnixMs,
       clockUnixMs: Math.floor(clock.system.wallMs()),
       clockCorrectionMs: clock.verdict.isOutvoted ? clock.correctionMs() : 0,
-      retentionPausedMs: Math.ceil(this.#storage.retentionPausedMs),
+      retentionPausedMs: Math.ceil(this.storage.retentionPausedMs),
       dataDirectory,
       advertisedAddresses: this.#advertised,
-      diskFreeBytes: this.#storage.space.freeBytes ?? 0,
+      diskFreeBytes: this.storage.space.freeBytes ?? 0,
       diskForecast: this.#freeSpace?.forecast,
       diskShareProblem: this.#shareRetention?.problem,
       walStats: this.#openedManager().walStats,
       memoryRssBytes: memoryRssBytes(),
       problem: this.#problem(),
-      repositoryProblem: this.#storage.repository?.problem?.(),
-      repositorySharesDisk: this.#storage.repository?.sharesDisk?.(),
-      repositoryProblemIfEmpty: this.#storage.repository?.problemIfEmpty?.(),
-      rollback: this.#storage.member?.rollback.repair.status,
+      repositoryProblem: this.storage.repository?.problem?.(),
+      repositorySharesDisk: this.storage.repository?.sharesDisk?.(),
+      repositoryProblemIfEmpty: this.storage.repository?.problemIfEmpty?.(),
+      rollback: this.storage.member?.rollback.repair.status,
       certificateProblems: this.#parts.security.certificateProblems ?? [],
-      disconnectedPeers: this.#storage.member?.view.silentNodes ?? [],
+      disconnectedPeers: this.storage.member?.view.silentNodes ?? [],
     };
   }
 
   #openedManager(): NodeManager {
-    return opened(this.#manager);
+    return opened(this.storage.manager);
   }
 }

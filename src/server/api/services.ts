@@ -329,75 +329,35 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
   };
 }
 
-function adminServices(
-  parts: ServicesParts,
-  { router, hasReplica, forwarding }: SharedServices,
-  local: StreamServices,
-) {
-  const { environment, configuration, partitions, nodeFacts, replicaOf, serviceFindings } = parts;
-  const { leaders, remote, nodes } = parts.cluster;
-  const membership = new MembershipMethods(parts.cluster.membership, environment.random);
+function adminServices(parts: ServicesParts, shared: SharedServices, local: StreamServices) {
+  const { environment, configuration, nodeFacts } = parts;
+  const { leaders, leadership, remote, nodes, featureLevel } = parts.cluster;
   const nodeId = (): NodeId => nodeFacts().identity.nodeId;
-  const accepted = { featureLevel: parts.cluster.featureLevel, limits: streamsLimitsOf(configuration) };
+  const common = { ...parts, ...parts.cluster, ...shared, clock: environment.clock, nodeId, others: nodes };
+  const membership = new MembershipMethods(parts.cluster.membership, environment.random);
   const cluster = new ClusterMethods({
-    appendRates: () => parts.cluster.leadership.load.rates,
-    unfitCausesOf: (id) => parts.cluster.leadership.causesOf(id),
-    configuration,
-    partitions,
-    router,
-    nodeFacts,
-    sealing: parts.sealing,
-    others: nodes,
-    leaders,
-    ...accepted,
+    ...common,
+    appendRates: () => leadership.load.rates,
+    unfitCausesOf: (id) => leadership.causesOf(id),
+    limits: streamsLimitsOf(configuration),
   });
-  const repository = new RepositoryMethods({ ...parts, membership: parts.cluster.membership });
-  const reach = new ReachSurvey({ clock: environment.clock, nodeId, nodes, peers: parts.cluster.peers, remote });
-  const streamGrowth = new StreamGrowth({ clock: environment.clock, router, sealing: parts.sealing });
+  const repository = new RepositoryMethods(common);
+  const reach = new ReachSurvey(common);
+  const streamGrowth = new StreamGrowth(common);
   return {
     cluster,
     streamGrowth,
-    growth: new GrowthMethod({
-      clock: environment.clock,
-      streams: streamGrowth,
-      others: nodes,
-      queries: () => parts.methodsOf('QueryService'),
-    }),
-    diagnosis: new DiagnoseMethod({
-      clock: environment.clock,
-      cluster,
-      membership,
-      forwarding,
-      serviceFindings,
-      reach,
-    }),
-    snapshots: new SnapshotMethods({
-      ...parts,
-      recoverableMs: () => recoverableMsAt(parts.cluster.featureLevel(), parts.configuration),
-    }),
-    segments: new SegmentMethods(parts),
-    diverged: new DivergedMethods({
-      ...parts.cluster,
-      environment,
-      partitions,
-      streams: streamCalls(forwarding, local),
-    }),
+    growth: new GrowthMethod({ ...common, streams: streamGrowth, queries: () => parts.methodsOf('QueryService') }),
+    diagnosis: new DiagnoseMethod({ ...common, cluster, membership, reach }),
+    snapshots: new SnapshotMethods({ ...common, recoverableMs: () => recoverableMsAt(featureLevel(), configuration) }),
+    segments: new SegmentMethods(common),
+    diverged: new DivergedMethods({ ...common, streams: streamCalls(shared.forwarding, local) }),
     toNode: routeToNode(nodeId, nodes, remote),
     repository,
-    repositoryMove: new RepositoryMove({ ...parts, clock: environment.clock, nodes, forwarding, adoption: repository }),
-    transfers: new TransferMethod({
-      leadership: parts.cluster.leadership,
-      clock: environment.clock,
-      nodeId,
-      replicaOf,
-      nodeOf: (partitionId, replicaId) => leaders.nodeOf(partitionId, replicaId),
-    }),
+    repositoryMove: new RepositoryMove({ ...common, adoption: repository }),
+    transfers: new TransferMethod({ ...common, nodeOf: (...replica) => leaders.nodeOf(...replica) }),
     verification: new VerifyMethod({
-      leaders,
-      remote,
-      nodes,
-      nodeId,
-      hasReplica,
+      ...common,
       local: (request, sink, context) => cluster.verifyPartition(request, sink, context),
     }),
     membership,
