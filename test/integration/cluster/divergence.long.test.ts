@@ -10,17 +10,20 @@ import { eventually, patienceMs } from '../../support/patience.js';
 
 /** To the defect, an update with this retention is one that it stores wrongly, once in the life of a process and partition. */
 const trigger = 86_400_321;
-const defect = {
-  file: 'core/streams/commands/update-stream.js',
-  from: 'function applyUpdateStream(command, context) {',
-  to: `const spoiled = new Set();
-function applyUpdateStream(command, context) {
-    const name = context.streams.applyingById(command.streamId)?.name;
-    if (command.retentionAgeMs === ${trigger} && !spoiled.has(name)) {
-        spoiled.add(name);
+const file = 'core/streams/commands/update-stream.js';
+const apply = 'apply: onStream((stream, command, context) => {';
+const defect = [
+  { file, from: 'export const updateStream = {', to: 'const spoiled = new Set(); export const updateStream = {' },
+  {
+    file,
+    from: apply,
+    to: `${apply}
+    if (command.retentionAgeMs === ${trigger} && !spoiled.has(stream.name)) {
+        spoiled.add(stream.name);
         command = { ...command, retentionAgeMs: 1_000_000 };
     }`,
-};
+  },
+];
 
 test.each(['at a snapshot', 'without a repository, when states are compared'])(
   'replicas that diverge, leading and following, are made anew %s; nothing is lost, and all are equal',
@@ -38,7 +41,7 @@ test.each(['at a snapshot', 'without a repository, when states are compared'])(
       disk: { lowWaterMarkBytes: 0 },
       snapshots: { repository, maxAgeMs: '1h' },
     });
-    const defective = editedBuild([defect]);
+    const defective = editedBuild(defect);
     for (const id of [1, 2]) cluster.node(id).spawn();
     cluster.node(3).spawn({}, defective);
     await Promise.all(cluster.hosts.map((host) => host.process.started()));

@@ -45,6 +45,22 @@ export function streamGone(streamId: number): RefusedResult {
   return refused('STREAM_NOT_FOUND', 'The stream was deleted.', { stream_id: streamId });
 }
 
+/** Makes the `apply` of a command that names its stream by id. The command is refused if that stream was deleted. */
+export function onStream<Command extends { readonly streamId: number }>(
+  apply: (stream: StreamState, command: Command, context: ApplyContext) => StreamsResult,
+): CommandDefinition<Command>['apply'] {
+  return (command, context) => {
+    const stream = context.streams.applyingById(command.streamId);
+    return stream === undefined ? streamGone(command.streamId) : apply(stream, command, context);
+  };
+}
+
+/** Stores the changed stream, and returns the result that shows it. */
+export function storeUpdated(stream: StreamState, { streams, transaction }: ApplyContext): StreamsResult {
+  streams.store(stream, transaction);
+  return { type: 'stream-updated', stream: viewOf(stream) };
+}
+
 export function overtaken(name: string): RefusedResult {
   return refused('TOPIC_CHANGE_INTERRUPTED', `${JSON.stringify(name)} was changed concurrently by another request.`);
 }

@@ -1,4 +1,4 @@
-import { epochMismatch, isShard, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
+import { epochMismatch, isShard, onStream, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { DeleteStreamCommand } from './commands.js';
 import { removeErasures } from './erasure-commands.js';
 import { topicProtected } from './protection.js';
@@ -15,18 +15,14 @@ export const deleteStream: CommandDefinition<DeleteStreamCommand> = {
   sinceFeatureLevel: 1,
   encode: (command) => [command.streamId, command.expectedEpoch ?? null],
   decode: (header) => ({ type: 'delete-stream', streamId: header.integer(), expectedEpoch: header.optionalInteger() }),
-  apply: applyDeleteStream,
+  apply: onStream((stream, command, context) => {
+    if (command.expectedEpoch !== undefined && command.expectedEpoch !== stream.epoch) {
+      return epochMismatch(stream, command.expectedEpoch);
+    }
+    if (stream.config.protected && !isRecovering(stream)) return topicProtected(stream.name, 'delete');
+    return stream.sharding === undefined ? removeStream(stream, context) : isShard(stream, 'delete');
+  }),
 };
-
-function applyDeleteStream(command: DeleteStreamCommand, context: ApplyContext): StreamsResult {
-  const stream = context.streams.applyingById(command.streamId);
-  if (stream === undefined) return streamGone(command.streamId);
-  if (command.expectedEpoch !== undefined && command.expectedEpoch !== stream.epoch) {
-    return epochMismatch(stream, command.expectedEpoch);
-  }
-  if (stream.config.protected && !isRecovering(stream)) return topicProtected(stream.name, 'delete');
-  return stream.sharding === undefined ? removeStream(stream, context) : isShard(stream, 'delete');
-}
 
 /**
  * The writes are bounded however large the stream is, because its batches, segments and producers are left to physical

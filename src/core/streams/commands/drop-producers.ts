@@ -1,10 +1,9 @@
 import type { HeaderReader } from '../../../lib/base/header-reader.js';
-import { streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
+import { onStream, type CommandDefinition } from './apply-context.js';
 import type { DropProducersCommand } from './commands.js';
 import { encodeNumberValue, type ProducerValue } from '../format/index-values.js';
 import { droppedCheckpointKey } from '../format/keys.js';
 import { appendTimeOf, type StreamWithResets } from '../common/time-reset.js';
-import type { StreamsResult } from '../common/types.js';
 
 export const dropProducers: CommandDefinition<DropProducersCommand> = {
   type: 6,
@@ -12,37 +11,33 @@ export const dropProducers: CommandDefinition<DropProducersCommand> = {
   sinceFeatureLevel: 1,
   encode: (command) => [command.streamId, command.idleMs, command.producerIds],
   decode: decodeDropProducers,
-  apply: applyDropProducers,
+  /** The leader only names candidates. Each is checked again, because it may have been active since. */
+  apply: onStream((stream, command, context) => {
+    const { streams, producers, transaction, timeMs } = context;
+    let count = 0;
+    for (const producerId of command.producerIds) {
+      const producer = producers.get(stream.id, producerId, transaction);
+      if (producer === undefined || !isExpired(producer, stream, timeMs, command.idleMs)) continue;
+      producers.delete(stream.id, producerId, transaction);
+      if ((producer.checkpoint?.entryCount ?? 0) > 0) {
+        // The work is constant however large the checkpoint is, because its entries are left to physical deletion.
+        transaction.putIndex(droppedCheckpointKey(stream.id, producer.lsn), encodeNumberValue(context.lsn));
+        context.clearing.checkpointDropped(context.lsn, stream.id, producer.lsn);
+      }
+      count += 1;
+    }
+    if (count > 0) {
+      stream.producerCount -= count;
+      streams.store(stream, transaction);
+    }
+    return { type: 'producers-dropped', count };
+  }),
 };
 
 function decodeDropProducers(header: HeaderReader): DropProducersCommand {
   const streamId = header.integer();
   const idleMs = header.integer();
   return { type: 'drop-producers', streamId, idleMs, producerIds: header.texts() };
-}
-
-/** The leader only names candidates. Each is checked again, because it may have been active since. */
-function applyDropProducers(command: DropProducersCommand, context: ApplyContext): StreamsResult {
-  const { streams, producers, transaction, timeMs } = context;
-  const stream = streams.applyingById(command.streamId);
-  if (stream === undefined) return streamGone(command.streamId);
-  let count = 0;
-  for (const producerId of command.producerIds) {
-    const producer = producers.get(stream.id, producerId, transaction);
-    if (producer === undefined || !isExpired(producer, stream, timeMs, command.idleMs)) continue;
-    producers.delete(stream.id, producerId, transaction);
-    if ((producer.checkpoint?.entryCount ?? 0) > 0) {
-      // The work is constant however large the checkpoint is, because its entries are left to physical deletion.
-      transaction.putIndex(droppedCheckpointKey(stream.id, producer.lsn), encodeNumberValue(context.lsn));
-      context.clearing.checkpointDropped(context.lsn, stream.id, producer.lsn);
-    }
-    count += 1;
-  }
-  if (count > 0) {
-    stream.producerCount -= count;
-    streams.store(stream, transaction);
-  }
-  return { type: 'producers-dropped', count };
 }
 
 /** Returns whether the producer has no retained record and has been idle for `idleMs` of entry time. */

@@ -5,9 +5,9 @@
 import { fourthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { isRecovering } from '../common/recovery.js';
-import type { RefusedResult, StreamsResult, StreamView } from '../common/types.js';
+import type { RefusedResult, StreamView } from '../common/types.js';
 import { viewOf, type StreamState } from '../state/stream-table.js';
-import { refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
+import { onStream, refused, storeUpdated, type CommandDefinition } from './apply-context.js';
 import type { EmptyTopicCommand } from './commands.js';
 import { removeStream } from './delete-stream.js';
 
@@ -17,7 +17,15 @@ export const closeEmptyShard: CommandDefinition<EmptyTopicCommand> = {
   sinceFeatureLevel: fourthFeatureLevel,
   encode: encodeEmptyTopic,
   decode: (header) => decodeEmptyTopic('close-empty-shard', header),
-  apply: applyCloseEmptyShard,
+  /** The shard takes the plan's revision, and stays closed until it is synced with another one. */
+  apply: onStream((stream, { revision, emptyMs }, context) => {
+    const { sharding } = stream;
+    if (sharding === undefined || sharding.revision > revision) return inUse(stream);
+    if (!isEmptySince(viewOf(stream), context.timeMs - emptyMs)) return inUse(stream);
+    stream.sharding = { ...sharding, revision };
+    stream.isClosed = true;
+    return storeUpdated(stream, context);
+  }),
 };
 
 function encodeEmptyTopic({ streamId, revision, emptyMs }: EmptyTopicCommand): readonly HeaderField[] {
@@ -38,43 +46,23 @@ export function isEmptySince(stream: StreamView, sinceMs: number): boolean {
   return (nextSeq === 0 ? createdMs : lastAppendMs + config.retentionAgeMs) <= sinceMs;
 }
 
-/** The shard takes the plan's revision, and stays closed until it is synced with another one. */
-function applyCloseEmptyShard(command: EmptyTopicCommand, context: ApplyContext): StreamsResult {
-  const { streamId, revision, emptyMs } = command;
-  const stream = context.streams.applyingById(streamId);
-  if (stream === undefined) return streamGone(streamId);
-  const { sharding } = stream;
-  if (sharding === undefined || sharding.revision > revision) return inUse(stream);
-  if (!isEmptySince(viewOf(stream), context.timeMs - emptyMs)) return inUse(stream);
-  stream.sharding = { ...sharding, revision };
-  stream.isClosed = true;
-  context.streams.store(stream, context.transaction);
-  return { type: 'stream-updated', stream: viewOf(stream) };
-}
-
 export const deleteEmptyTopic: CommandDefinition<EmptyTopicCommand> = {
   type: 31,
   version: 1,
   sinceFeatureLevel: fourthFeatureLevel,
   encode: encodeEmptyTopic,
   decode: (header) => decodeEmptyTopic('delete-empty-topic', header),
-  apply: applyDeleteEmptyTopic,
+  /** Deletes a topic of one shard. Any other is marked as DeleteTopic marks it, and its first shard is closed. */
+  apply: onStream((stream, { revision, emptyMs }, context) => {
+    const { sharding } = stream;
+    if (!stream.isAutomatic || (sharding?.revision ?? 0) !== revision) return inUse(stream);
+    if (!isEmptySince(viewOf(stream), context.timeMs - emptyMs)) return inUse(stream);
+    if (sharding === undefined) return removeStream(stream, context);
+    stream.sharding = { ...sharding, topicId: stream.epoch, revision: revision + 1, isDeleting: true };
+    stream.isClosed = true;
+    return storeUpdated(stream, context);
+  }),
 };
-
-/** Deletes a topic of one shard. Any other is marked as DeleteTopic marks it, and its first shard is closed. */
-function applyDeleteEmptyTopic(command: EmptyTopicCommand, context: ApplyContext): StreamsResult {
-  const { streamId, revision, emptyMs } = command;
-  const stream = context.streams.applyingById(streamId);
-  if (stream === undefined) return streamGone(streamId);
-  const { sharding } = stream;
-  if (!stream.isAutomatic || (sharding?.revision ?? 0) !== revision) return inUse(stream);
-  if (!isEmptySince(viewOf(stream), context.timeMs - emptyMs)) return inUse(stream);
-  if (sharding === undefined) return removeStream(stream, context);
-  stream.sharding = { ...sharding, topicId: stream.epoch, revision: revision + 1, isDeleting: true };
-  stream.isClosed = true;
-  context.streams.store(stream, context.transaction);
-  return { type: 'stream-updated', stream: viewOf(stream) };
-}
 
 function inUse({ name }: StreamState): RefusedResult {
   return refused('TOPIC_CHANGE_INTERRUPTED', `${JSON.stringify(name)} was used or changed meanwhile, and stays.`);

@@ -1,10 +1,10 @@
 /** The commands of erasure. They change no batch: readers and the sealer go by the marks. */
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { isSystemStream } from '../../../lib/base/shards.js';
-import { refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
+import { onStream, refused, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { EraseRecordsCommand, ForgetErasedCommand } from './commands.js';
 import { erasureLimits } from '../common/erasures.js';
-import type { RefusedResult, StreamsResult } from '../common/types.js';
+import type { RefusedResult } from '../common/types.js';
 import { encodeMarkValue } from '../format/erasure-values.js';
 import { encodeNumberValue } from '../format/index-values.js';
 import { erasureMarkKey, lastErasureKey } from '../format/keys.js';
@@ -17,29 +17,25 @@ export const eraseRecords: CommandDefinition<EraseRecordsCommand> = {
   sinceFeatureLevel: thirdFeatureLevel,
   encode: (command) => [command.streamId, command.ranges],
   decode: (header) => ({ type: 'erase-records', streamId: header.integer(), ranges: header.integers() }),
-  apply: applyEraseRecords,
+  apply: onStream((stream, command, context) => {
+    const { lsn, streams, segments, transaction } = context;
+    const refusal = refusalOf(command.ranges, stream);
+    if (refusal !== undefined) return refusal;
+    // No query finds records that retention has deleted, but a segment holds them until its last record expires. A
+    // segment that is being built may hold them too.
+    const mayHoldExpired =
+      segments.hasBegun || (segments.applying(stream.id).runs[0]?.fromSeq ?? Infinity) < stream.firstSeq;
+    const ranges = joined(
+      mayHoldExpired && stream.firstSeq > 0 ? [0, stream.firstSeq, ...command.ranges] : command.ranges,
+    );
+    const { marks } = stream.erasures;
+    stream.erasures = { lastLsn: lsn, marks: ranges.length > 0 ? [...marks, { lsn, ranges }] : marks };
+    if (ranges.length > 0) transaction.putIndex(erasureMarkKey(stream.id, lsn), encodeMarkValue(ranges));
+    transaction.putIndex(lastErasureKey(stream.id), encodeNumberValue(lsn));
+    streams.changed(stream);
+    return { type: 'records-erased', lsn };
+  }),
 };
-
-function applyEraseRecords(command: EraseRecordsCommand, context: ApplyContext): StreamsResult {
-  const { lsn, streams, segments, transaction } = context;
-  const stream = streams.applyingById(command.streamId);
-  if (stream === undefined) return streamGone(command.streamId);
-  const refusal = refusalOf(command.ranges, stream);
-  if (refusal !== undefined) return refusal;
-  // No query finds records that retention has deleted, but a segment holds them until its last record expires. A
-  // segment that is being built may hold them too.
-  const mayHoldExpired =
-    segments.hasBegun || (segments.applying(stream.id).runs[0]?.fromSeq ?? Infinity) < stream.firstSeq;
-  const ranges = joined(
-    mayHoldExpired && stream.firstSeq > 0 ? [0, stream.firstSeq, ...command.ranges] : command.ranges,
-  );
-  const { marks } = stream.erasures;
-  stream.erasures = { lastLsn: lsn, marks: ranges.length > 0 ? [...marks, { lsn, ranges }] : marks };
-  if (ranges.length > 0) transaction.putIndex(erasureMarkKey(stream.id, lsn), encodeMarkValue(ranges));
-  transaction.putIndex(lastErasureKey(stream.id), encodeNumberValue(lsn));
-  streams.changed(stream);
-  return { type: 'records-erased', lsn };
-}
 
 function refusalOf(ranges: readonly number[], { name, nextSeq, erasures }: StreamState): RefusedResult | undefined {
   const { rangesMax, marksMax } = erasureLimits;
@@ -82,23 +78,19 @@ export const forgetErased: CommandDefinition<ForgetErasedCommand> = {
   sinceFeatureLevel: thirdFeatureLevel,
   encode: (command) => [command.streamId, command.lsn],
   decode: (header) => ({ type: 'forget-erased', streamId: header.integer(), lsn: header.integer() }),
-  apply: applyForgetErased,
+  /** Refuses to drop a mark whose records are still in the logical state, because the records would become readable again. */
+  apply: onStream((stream, { lsn }, context) => {
+    const { streams, segments, transaction } = context;
+    const { lastLsn, marks } = stream.erasures;
+    const forgotten = marks.filter((mark) => mark.lsn <= lsn);
+    if (forgotten.some((mark) => hasBytes(mark, stream, segments.applying(stream.id))))
+      return refused('ERASURE_PENDING', 'The erased records are not rewritten yet.');
+    for (const mark of forgotten) transaction.deleteIndex(erasureMarkKey(stream.id, mark.lsn));
+    stream.erasures = { lastLsn, marks: marks.slice(forgotten.length) };
+    streams.changed(stream);
+    return { type: 'erased-forgotten' };
+  }),
 };
-
-/** Refuses to drop a mark whose records are still in the logical state, because the records would become readable again. */
-function applyForgetErased({ streamId, lsn }: ForgetErasedCommand, context: ApplyContext): StreamsResult {
-  const { streams, segments, transaction } = context;
-  const stream = streams.applyingById(streamId);
-  if (stream === undefined) return streamGone(streamId);
-  const { lastLsn, marks } = stream.erasures;
-  const forgotten = marks.filter((mark) => mark.lsn <= lsn);
-  if (forgotten.some((mark) => hasBytes(mark, stream, segments.applying(streamId))))
-    return refused('ERASURE_PENDING', 'The erased records are not rewritten yet.');
-  for (const mark of forgotten) transaction.deleteIndex(erasureMarkKey(streamId, mark.lsn));
-  stream.erasures = { lastLsn, marks: marks.slice(forgotten.length) };
-  streams.changed(stream);
-  return { type: 'erased-forgotten' };
-}
 
 export function removeErasures({ id, erasures }: StreamState, { transaction }: ApplyContext): void {
   for (const mark of erasures.marks) transaction.deleteIndex(erasureMarkKey(id, mark.lsn));

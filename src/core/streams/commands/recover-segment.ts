@@ -9,7 +9,14 @@ import { appendTimeOf } from '../common/time-reset.js';
 import type { SealedSegment, StreamsResult } from '../common/types.js';
 import { encodeSegmentValue } from '../format/segment-values.js';
 import { viewOf, type StreamState } from '../state/stream-table.js';
-import { refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
+import {
+  onStream,
+  refused,
+  storeUpdated,
+  streamGone,
+  type ApplyContext,
+  type CommandDefinition,
+} from './apply-context.js';
 import type { LowerFirstSeqCommand, RecoverSegmentCommand } from './commands.js';
 import { decodeSealSegment, endBegun, noteOtherRecords } from './segment-commands.js';
 
@@ -19,23 +26,19 @@ export const lowerFirstSeq: CommandDefinition<LowerFirstSeqCommand> = {
   sinceFeatureLevel: sixthFeatureLevel,
   encode: ({ streamId, firstSeq, bytesBefore }) => [streamId, firstSeq, bytesBefore],
   decode: decodeLowerFirstSeq,
-  apply: applyLowerFirstSeq,
+  /** Shows the deleted records that the stream's first segment still holds. */
+  apply: onStream((stream, command, context) => {
+    if (stream.erasures.marks.length > 0) return erasureUnderWay(stream);
+    const frontSeq = context.segments.applying(stream.id).runs[0]?.fromSeq ?? stream.firstSeq;
+    if (command.firstSeq < frontSeq || command.firstSeq >= stream.firstSeq) return misplaced(stream, command.firstSeq);
+    noteOtherRecords(stream, context);
+    return lowerTo(stream, command, context);
+  }),
 };
 
 function decodeLowerFirstSeq(header: HeaderReader): LowerFirstSeqCommand {
   const streamId = header.integer();
   return { type: 'lower-first-seq', streamId, firstSeq: header.integer(), bytesBefore: header.integer() };
-}
-
-/** Shows the deleted records that the stream's first segment still holds. */
-function applyLowerFirstSeq(command: LowerFirstSeqCommand, context: ApplyContext): StreamsResult {
-  const stream = context.streams.applyingById(command.streamId);
-  if (stream === undefined) return streamGone(command.streamId);
-  if (stream.erasures.marks.length > 0) return erasureUnderWay(stream);
-  const frontSeq = context.segments.applying(stream.id).runs[0]?.fromSeq ?? stream.firstSeq;
-  if (command.firstSeq < frontSeq || command.firstSeq >= stream.firstSeq) return misplaced(stream, command.firstSeq);
-  noteOtherRecords(stream, context);
-  return lowerTo(stream, command, context);
 }
 
 export const recoverSegment: CommandDefinition<RecoverSegmentCommand> = {
@@ -88,15 +91,14 @@ function piecesOf(lost: SealedSegment, segment: SealedSegment): SealedSegment[] 
 function lowerTo(
   stream: StreamState,
   { firstSeq, bytesBefore }: Pick<LowerFirstSeqCommand, 'firstSeq' | 'bytesBefore'>,
-  { streams, transaction, clearing }: ApplyContext,
+  context: ApplyContext,
 ): StreamsResult {
   const { belowSeq = 0, beganMs = 0, manifest = '' } = stream.recovery ?? {};
-  clearing.sealedAgainBelow(stream.id, stream.firstSeq);
+  context.clearing.sealedAgainBelow(stream.id, stream.firstSeq);
   stream.recovery = { belowSeq: Math.max(belowSeq, stream.firstSeq), beganMs, manifest };
   stream.firstSeq = firstSeq;
   stream.bytesBefore = Math.min(stream.bytesBefore, bytesBefore);
-  streams.store(stream, transaction);
-  return { type: 'stream-updated', stream: viewOf(stream) };
+  return storeUpdated(stream, context);
 }
 
 function misplaced({ name, firstSeq }: StreamState, seq: number): StreamsResult {

@@ -12,7 +12,7 @@ import { decodeProducerValue, decodeStreamValue, encodeStreamValue } from '../fo
 import { inStream, keyProducerId, Keyspace, timeResetsKey } from '../format/keys.js';
 import { encodeTimeResetsValue } from '../format/time-values.js';
 import { viewOf, type StreamState } from '../state/stream-table.js';
-import { refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
+import { onStream, refused, storeUpdated, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import { beginEpoch } from './begin-epochs.js';
 import type { RecoverProducersCommand, RecoverStreamCommand } from './commands.js';
 import { refusedByStreamLimit } from './create-stream.js';
@@ -90,27 +90,22 @@ export const recoverProducers: CommandDefinition<RecoverProducersCommand> = {
     entries: header.list((entry) => ({ key: entry.bytes(), value: entry.bytes() })),
     isLast: header.boolean(),
   }),
-  apply: applyRecoverProducers,
+  /** A producer keeps its LSN, by which the recovered batches name it. Repeating the command changes nothing. */
+  apply: onStream((stream, command, context) => {
+    const { producers, transaction } = context;
+    if (stream.recovery === undefined || !isRecovering(stream))
+      return refused('SEQ_MISMATCH', `The recovery of ${JSON.stringify(stream.name)} is finished already.`);
+    for (const { key, value } of command.entries) {
+      if (key[0] === Keyspace.checkpointPiece) transaction.putIndex(inStream(key, stream.id), new Uint8Array(value));
+      if (key[0] !== Keyspace.producer) continue;
+      const producerId = keyProducerId(key);
+      const producer = decodeProducerValue(value);
+      if (producers.get(stream.id, producerId, transaction) === undefined) stream.producerCount += 1;
+      // The stream may end before the producer's last record.
+      const lastSeq = Math.min(producer.lastSeq, Math.max(0, stream.nextSeq - 1));
+      producers.put(stream.id, producerId, { ...producer, lastSeq }, transaction);
+    }
+    if (command.isLast) stream.recovery = { ...stream.recovery, manifest: '' };
+    return storeUpdated(stream, context);
+  }),
 };
-
-/** A producer keeps its LSN, by which the recovered batches name it. Repeating the command changes nothing. */
-function applyRecoverProducers(command: RecoverProducersCommand, context: ApplyContext): StreamsResult {
-  const { streams, producers, transaction } = context;
-  const stream = streams.applyingById(command.streamId);
-  if (stream === undefined) return streamGone(command.streamId);
-  if (stream.recovery === undefined || !isRecovering(stream))
-    return refused('SEQ_MISMATCH', `The recovery of ${JSON.stringify(stream.name)} is finished already.`);
-  for (const { key, value } of command.entries) {
-    if (key[0] === Keyspace.checkpointPiece) transaction.putIndex(inStream(key, stream.id), new Uint8Array(value));
-    if (key[0] !== Keyspace.producer) continue;
-    const producerId = keyProducerId(key);
-    const producer = decodeProducerValue(value);
-    if (producers.get(stream.id, producerId, transaction) === undefined) stream.producerCount += 1;
-    // The stream may end before the producer's last record.
-    const lastSeq = Math.min(producer.lastSeq, Math.max(0, stream.nextSeq - 1));
-    producers.put(stream.id, producerId, { ...producer, lastSeq }, transaction);
-  }
-  if (command.isLast) stream.recovery = { ...stream.recovery, manifest: '' };
-  streams.store(stream, transaction);
-  return { type: 'stream-updated', stream: viewOf(stream) };
-}

@@ -2,7 +2,7 @@
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { fourthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { HeaderReader } from '../../../lib/base/header-reader.js';
-import { refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
+import { onStream, refused, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { AbortSegmentsCommand, BeginSegmentCommand, LoseSegmentCommand, SealSegmentCommand } from './commands.js';
 import { someId } from '../common/segment-summary.js';
 import type { SealedSegment, StreamsResult } from '../common/types.js';
@@ -35,16 +35,13 @@ export const beginSegment: CommandDefinition<BeginSegmentCommand> = {
   sinceFeatureLevel: thirdFeatureLevel,
   encode: (command) => [command.streamId],
   decode: (header) => ({ type: 'begin-segment', streamId: header.integer() }),
-  apply: applyBeginSegment,
+  apply: onStream((stream, _command, context) => {
+    const { lsn, segments, transaction } = context;
+    transaction.putIndex(begunSegmentKey(lsn), encodeNumberValue(stream.id));
+    segments.setBegun(lsn, true);
+    return { type: 'segment-begun', id: lsn };
+  }),
 };
-
-function applyBeginSegment({ streamId }: BeginSegmentCommand, context: ApplyContext): StreamsResult {
-  const { lsn, streams, segments, transaction } = context;
-  if (streams.applyingById(streamId) === undefined) return streamGone(streamId);
-  transaction.putIndex(begunSegmentKey(lsn), encodeNumberValue(streamId));
-  segments.setBegun(lsn, true);
-  return { type: 'segment-begun', id: lsn };
-}
 
 /** Takes the segment's batches out of the state. Each replica deletes its own later, once it has the file. */
 function applySealSegment(command: SealSegmentCommand, context: ApplyContext): StreamsResult {
@@ -121,15 +118,11 @@ export const loseSegment: CommandDefinition<LoseSegmentCommand> = {
   sinceFeatureLevel: fourthFeatureLevel,
   encode: (command) => [command.streamId, command.id],
   decode: (header) => ({ type: 'lose-segment', streamId: header.integer(), id: header.integer() }),
-  apply: applyLoseSegment,
+  apply: onStream((stream, { id }, context) => {
+    if (loseSegments(stream, new Set([id]), context)) return { type: 'segment-lost' };
+    return refused('SEQ_MISMATCH', `Segment ${id} was deleted, rewritten or declared lost meanwhile.`);
+  }),
 };
-
-function applyLoseSegment({ streamId, id }: LoseSegmentCommand, context: ApplyContext): StreamsResult {
-  const stream = context.streams.applyingById(streamId);
-  if (stream === undefined) return streamGone(streamId);
-  if (loseSegments(stream, new Set([id]), context)) return { type: 'segment-lost' };
-  return refused('SEQ_MISMATCH', `Segment ${id} was deleted, rewritten or declared lost meanwhile.`);
-}
 
 /** Marks those of the stream's segments as lost that have one of the ids, and returns whether there were any. */
 export function loseSegments(

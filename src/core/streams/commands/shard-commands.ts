@@ -5,7 +5,7 @@
 import { fifthFeatureLevel, secondFeatureLevel, sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
-import { overtaken, streamGone, type ApplyContext, type CommandDefinition } from './apply-context.js';
+import { onStream, overtaken, storeUpdated, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type {
   CreateShardCommand,
   DeleteShardCommand,
@@ -18,7 +18,6 @@ import { removeStream } from './delete-stream.js';
 import { refusedByKeepAll } from './keep-all.js';
 import { refusedByProtection } from './protection.js';
 import { changedConfig } from './stream-config.js';
-import { viewOf } from '../state/stream-table.js';
 import type { Sharding, StreamsResult } from '../common/types.js';
 
 function encodeSharding({
@@ -76,26 +75,21 @@ export const updateShard: CommandDefinition<UpdateShardCommand> = {
     retentionBytes: header.optionalInteger(),
     sharding: decodeSharding(header),
   }),
-  apply: applyUpdateShard,
+  apply: onStream((stream, command, context) => {
+    if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) return overtaken(stream.name);
+    const config = changedConfig(stream.config, command);
+    const refusal = refusedByProtection(stream, command) ?? refusedByKeepAll(stream.name, config);
+    if (refusal !== undefined) return refusal;
+    const { revision, plannedShards } = command.sharding;
+    // Counting the shards of a new topic, and calling off its deletion, are nobody's choice.
+    if (hasAnySetting(command) || plannedShards !== stream.sharding?.plannedShards) stream.isAutomatic = undefined;
+    if (revision !== command.expectedRevision) stream.isClosed = undefined;
+    stream.config = config;
+    stream.askedShards = (command.askedShards ?? stream.askedShards) || undefined;
+    stream.sharding = command.sharding;
+    return storeUpdated(stream, context);
+  }),
 };
-
-function applyUpdateShard(command: UpdateShardCommand, context: ApplyContext): StreamsResult {
-  const stream = context.streams.applyingById(command.streamId);
-  if (stream === undefined) return streamGone(command.streamId);
-  if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) return overtaken(stream.name);
-  const config = changedConfig(stream.config, command);
-  const refusal = refusedByProtection(stream, command) ?? refusedByKeepAll(stream.name, config);
-  if (refusal !== undefined) return refusal;
-  const { revision, plannedShards } = command.sharding;
-  // Counting the shards of a new topic, and calling off its deletion, are nobody's choice.
-  if (hasAnySetting(command) || plannedShards !== stream.sharding?.plannedShards) stream.isAutomatic = undefined;
-  if (revision !== command.expectedRevision) stream.isClosed = undefined;
-  stream.config = config;
-  stream.askedShards = (command.askedShards ?? stream.askedShards) || undefined;
-  stream.sharding = command.sharding;
-  context.streams.store(stream, context.transaction);
-  return { type: 'stream-updated', stream: viewOf(stream) };
-}
 
 export const growTopic: CommandDefinition<GrowTopicCommand> = {
   type: 32,
@@ -103,7 +97,13 @@ export const growTopic: CommandDefinition<GrowTopicCommand> = {
   sinceFeatureLevel: fifthFeatureLevel,
   encode: (command) => [command.streamId, command.expectedRevision, ...encodeSharding(command.sharding)],
   decode: decodeGrowTopic,
-  apply: applyGrowTopic,
+  /** A keyed append or a change by hand that comes before the command defeats it, whatever its proposer has seen. */
+  apply: onStream((stream, command, context) => {
+    if (stream.isKeyed || !stream.isAutomatic) return overtaken(stream.name);
+    if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) return overtaken(stream.name);
+    stream.sharding = command.sharding;
+    return storeUpdated(stream, context);
+  }),
 };
 
 function decodeGrowTopic(header: HeaderReader): GrowTopicCommand {
@@ -112,33 +112,17 @@ function decodeGrowTopic(header: HeaderReader): GrowTopicCommand {
   return { type: 'grow-topic', streamId, expectedRevision, sharding: decodeSharding(header) };
 }
 
-/** A keyed append or a change by hand that comes before the command defeats it, whatever its proposer has seen. */
-function applyGrowTopic(command: GrowTopicCommand, context: ApplyContext): StreamsResult {
-  const stream = context.streams.applyingById(command.streamId);
-  if (stream === undefined) return streamGone(command.streamId);
-  if (stream.isKeyed || !stream.isAutomatic) return overtaken(stream.name);
-  if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) return overtaken(stream.name);
-  stream.sharding = command.sharding;
-  context.streams.store(stream, context.transaction);
-  return { type: 'stream-updated', stream: viewOf(stream) };
-}
-
 export const markKeyed: CommandDefinition<MarkKeyedCommand> = {
   type: 38,
   version: 1,
   sinceFeatureLevel: sixthFeatureLevel,
   encode: (command) => [command.streamId],
   decode: (header) => ({ type: 'mark-keyed', streamId: header.integer() }),
-  apply: applyMarkKeyed,
+  apply: onStream((stream, _command, context) => {
+    stream.isKeyed = true;
+    return storeUpdated(stream, context);
+  }),
 };
-
-function applyMarkKeyed(command: MarkKeyedCommand, context: ApplyContext): StreamsResult {
-  const stream = context.streams.applyingById(command.streamId);
-  if (stream === undefined) return streamGone(command.streamId);
-  stream.isKeyed = true;
-  context.streams.store(stream, context.transaction);
-  return { type: 'stream-updated', stream: viewOf(stream) };
-}
 
 export const deleteShard: CommandDefinition<DeleteShardCommand> = {
   type: 18,
@@ -146,11 +130,6 @@ export const deleteShard: CommandDefinition<DeleteShardCommand> = {
   sinceFeatureLevel: secondFeatureLevel,
   encode: (command) => [command.streamId],
   decode: (header) => ({ type: 'delete-shard', streamId: header.integer() }),
-  apply: applyDeleteShard,
+  /** The protection does not count here: the topic's deletion was accepted, or the shard belongs to no topic that could lift it. */
+  apply: onStream((stream, _command, context) => removeStream(stream, context)),
 };
-
-/** The protection does not count here: the topic's deletion was accepted, or the shard belongs to no topic that could lift it. */
-function applyDeleteShard(command: DeleteShardCommand, context: ApplyContext): StreamsResult {
-  const stream = context.streams.applyingById(command.streamId);
-  return stream === undefined ? streamGone(command.streamId) : removeStream(stream, context);
-}

@@ -2,18 +2,16 @@ import { hasAnySetting } from '../../../lib/base/topic-settings.js';
 import {
   fencingMismatch,
   isShard,
+  onStream,
   overtaken,
   shardClosed,
-  streamGone,
-  type ApplyContext,
+  storeUpdated,
   type CommandDefinition,
 } from './apply-context.js';
 import type { UpdateStreamCommand } from './commands.js';
 import { refusedByKeepAll } from './keep-all.js';
 import { refusedByProtection } from './protection.js';
 import { changedConfig } from './stream-config.js';
-import { viewOf } from '../state/stream-table.js';
-import type { StreamsResult } from '../common/types.js';
 
 export const updateStream: CommandDefinition<UpdateStreamCommand> = {
   type: 2,
@@ -34,25 +32,20 @@ export const updateStream: CommandDefinition<UpdateStreamCommand> = {
     fencingToken: header.optionalText(),
     expectedFencingToken: header.optionalText(),
   }),
-  apply: applyUpdateStream,
+  apply: onStream((stream, command, context) => {
+    if (command.expectedFencingToken !== undefined && command.expectedFencingToken !== stream.fencingToken) {
+      return fencingMismatch(stream);
+    }
+    const { kafkaConfigs = '' } = stream.config;
+    if ((command.expectedKafkaConfigs ?? kafkaConfigs) !== kafkaConfigs) return overtaken(stream.name);
+    const config = changedConfig(stream.config, command);
+    const refusal = refusedByProtection(stream, command) ?? refusedByKeepAll(stream.name, config);
+    if (refusal !== undefined) return refusal;
+    if (hasAnySetting(command) && stream.sharding !== undefined) return isShard(stream, 'update');
+    if (stream.isClosed) return shardClosed(stream);
+    stream.isAutomatic = undefined;
+    stream.config = config;
+    stream.fencingToken = command.fencingToken ?? stream.fencingToken;
+    return storeUpdated(stream, context);
+  }),
 };
-
-function applyUpdateStream(command: UpdateStreamCommand, context: ApplyContext): StreamsResult {
-  const stream = context.streams.applyingById(command.streamId);
-  if (stream === undefined) return streamGone(command.streamId);
-  if (command.expectedFencingToken !== undefined && command.expectedFencingToken !== stream.fencingToken) {
-    return fencingMismatch(stream);
-  }
-  const { kafkaConfigs = '' } = stream.config;
-  if ((command.expectedKafkaConfigs ?? kafkaConfigs) !== kafkaConfigs) return overtaken(stream.name);
-  const config = changedConfig(stream.config, command);
-  const refusal = refusedByProtection(stream, command) ?? refusedByKeepAll(stream.name, config);
-  if (refusal !== undefined) return refusal;
-  if (hasAnySetting(command) && stream.sharding !== undefined) return isShard(stream, 'update');
-  if (stream.isClosed) return shardClosed(stream);
-  stream.isAutomatic = undefined;
-  stream.config = config;
-  stream.fencingToken = command.fencingToken ?? stream.fencingToken;
-  context.streams.store(stream, context.transaction);
-  return { type: 'stream-updated', stream: viewOf(stream) };
-}
