@@ -1,16 +1,23 @@
 /** The fields of a command's header, read strictly and in order, whatever encoding they came in. */
 import { InvariantViolation } from './assert.js';
+import type { CommandEntry } from './command-entry.js';
 
 /** A list holds texts, or one array of fields per item. */
 export type HeaderField = number | string | boolean | null | Uint8Array | readonly HeaderField[];
 
 /**
- * A command's header is an array: the command's version, the leader's time, then its own fields.
+ * A command's header is an array: the command's version, the leader's time, then its own fields. The returned
+ * reader is at the time.
  *
  * @param codec msgpackr, which base/ may not import
+ * @param definition what this build knows of the entry's type
  * @throws InvariantViolation
  */
-export function readCommandHeader(codec: { unpack(bytes: Uint8Array): unknown }, bytes: Uint8Array): HeaderReader {
+export function readCommandHeader(
+  codec: { unpack(bytes: Uint8Array): unknown },
+  { type, header: bytes, payload }: CommandEntry,
+  definition: { readonly version: number; readonly hasPayload?: true },
+): HeaderReader {
   let header: unknown;
   try {
     header = codec.unpack(bytes);
@@ -18,8 +25,17 @@ export function readCommandHeader(codec: { unpack(bytes: Uint8Array): unknown },
     throw new InvariantViolation(`entry cannot be decoded: its header is not valid: ${String(error)}`);
   }
   if (!Array.isArray(header)) throw new InvariantViolation('entry cannot be decoded: its header is not an array');
-  return new HeaderReader(header);
+  const reader = new HeaderReader(header);
+  const version = reader.integer();
+  if (version !== definition.version)
+    throw newerCommand(type, `has version ${version}, this node knows ${definition.version}`);
+  if (!definition.hasPayload && payload.length > 0)
+    throw new InvariantViolation(`entry cannot be decoded: ${payload.length} bytes after a command without payload`);
+  return reader;
 }
+
+export const newerCommand = (type: number, problem = 'is not known to this node'): InvariantViolation =>
+  new InvariantViolation(`entry was written by a newer version: command type ${type} ${problem}`);
 
 /** A field of the wrong type means damage or a bug, so it stops the partition. */
 export class HeaderReader {

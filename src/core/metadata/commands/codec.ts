@@ -1,9 +1,8 @@
 /** Encodes commands as log entries: the envelope of base/command-entry.ts and a msgpack header, with no payload. */
 import { Packr } from 'msgpackr';
-import { InvariantViolation } from '../../../lib/base/assert.js';
 import { encodeEntry, splitEntry } from '../../../lib/base/command-entry.js';
 import { firstFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
-import { readCommandHeader } from '../../../lib/base/header-reader.js';
+import { newerCommand, readCommandHeader } from '../../../lib/base/header-reader.js';
 import { refused, type ApplyContext, type CommandDefinition, type CommandVerdict } from './apply-context.js';
 import type { MetadataCommand } from './commands.js';
 import { drainNode } from './drain-node.js';
@@ -69,23 +68,10 @@ export function encodeCommand(
 
 /** @throws InvariantViolation: a committed entry cannot be skipped, so a replica that cannot decode it must stop */
 export function decodeCommand(entry: Uint8Array): StampedCommand {
-  const { type, header: headerBytes, payload } = splitEntry(entry);
-  const definition = definitionsByType.get(type);
-  if (definition === undefined) {
-    throw new InvariantViolation(
-      `entry was written by a newer version: command type ${type} is not known to this node`,
-    );
-  }
-  const header = readCommandHeader(packr, headerBytes);
-  const version = header.integer();
-  if (version !== definition.version) {
-    throw new InvariantViolation(
-      `entry was written by a newer version: command type ${type} has version ${version}, this node knows ${definition.version}`,
-    );
-  }
-  if (payload.length > 0) {
-    throw new InvariantViolation(`entry cannot be decoded: ${payload.length} bytes after a command without payload`);
-  }
+  const parts = splitEntry(entry);
+  const definition = definitionsByType.get(parts.type);
+  if (definition === undefined) throw newerCommand(parts.type);
+  const header = readCommandHeader(packr, parts, definition);
   const timeMs = header.integer();
   const command = definition.decode(header);
   header.end();

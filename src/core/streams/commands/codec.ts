@@ -2,7 +2,6 @@
  * Encodes commands as log entries: the envelope of base/command-entry.ts, a msgpack header, and an append's payload.
  */
 import { Packr } from 'msgpackr';
-import { InvariantViolation } from '../../../lib/base/assert.js';
 import { encodeEntry, splitEntry } from '../../../lib/base/command-entry.js';
 import {
   fifthFeatureLevel,
@@ -13,7 +12,7 @@ import {
   thirdFeatureLevel,
 } from '../../../lib/base/feature-level.js';
 import { requireNameLevel } from '../../../lib/base/stream-name.js';
-import { readCommandHeader } from '../../../lib/base/header-reader.js';
+import { newerCommand, readCommandHeader } from '../../../lib/base/header-reader.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { StreamsResult } from '../common/types.js';
 import { append } from './append.js';
@@ -144,23 +143,12 @@ export function requireCheckpointsLevel(level: number): void {
  * @throws InvariantViolation: a committed entry cannot be skipped, so a replica that cannot decode it must stop
  */
 export function decodeCommand(entry: Uint8Array): StampedCommand {
-  const { type, header: headerBytes, payload } = splitEntry(entry);
+  const parts = splitEntry(entry);
+  const { type, payload } = parts;
   const definition = definitionsByType.get(type & ~timePerStreamFlag);
-  if (definition === undefined)
-    throw new InvariantViolation(
-      `entry was written by a newer version: command type ${type} is not known to this node`,
-    );
-  const header = readCommandHeader(packr, headerBytes);
-  const version = header.integer();
-  if (version !== definition.version) {
-    throw new InvariantViolation(
-      `entry was written by a newer version: command type ${type} has version ${version}, this node knows ${definition.version}`,
-    );
-  }
+  if (definition === undefined) throw newerCommand(type);
+  const header = readCommandHeader(packr, parts, definition);
   const timeMs = header.integer();
-  if (!definition.hasPayload && payload.length > 0) {
-    throw new InvariantViolation(`entry cannot be decoded: ${payload.length} bytes after a command without payload`);
-  }
   const command = withOptionalConfig(definition.decode(header, payload), header);
   header.end();
   return { timeMs, isTimePerStream: (type & timePerStreamFlag) !== 0, command };
