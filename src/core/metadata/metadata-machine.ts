@@ -3,17 +3,12 @@ import { assert, InvariantViolation } from '../../lib/base/assert.js';
 import { areEqualBytes } from '../../lib/base/bytes.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Lsn } from '../../lib/base/ids.js';
+import { forEachEntry } from '../../lib/base/index-scan.js';
 import { indexOnlyView } from '../../lib/base/state-machine.js';
-import type {
-  IndexEntry,
-  LogicalView,
-  StateMachine,
-  StateReader,
-  StateTransaction,
-} from '../../lib/base/state-machine.js';
+import type { LogicalView, StateMachine, StateReader, StateTransaction } from '../../lib/base/state-machine.js';
 import { ClusterTable, emptyContents, TableDraft, type TableContents } from './common/cluster-table.js';
 import { applyCommand, decodeCommand } from './commands/codec.js';
-import { clusterKey, Keyspace, keyspaceRange, nodeKey, partitionKey, settingKey, slotsKey } from './common/keys.js';
+import { clusterKey, Keyspace, nodeKey, partitionKey, settingKey, slotsKey } from './common/keys.js';
 import { decodeClusterRecord, decodeNode, decodePartition, decodeSetting, decodeSlots } from './common/values.js';
 import { supportedFeatureLevel } from './feature-level.js';
 import type { AppliedResult, ClusterState, MetadataResult } from './common/types.js';
@@ -117,8 +112,6 @@ export function expectApplied(result: MetadataResult): AppliedResult {
   return result;
 }
 
-const scanLimit = 1000;
-
 /**
  * Loads the in-memory table from the state store.
  * @throws LogboomError DATA_CORRUPT
@@ -155,20 +148,4 @@ async function loadContents(reader: StateReader): Promise<TableContents> {
 function requireKey(what: string, found: Uint8Array, expected: Uint8Array): void {
   if (areEqualBytes(found, expected)) return;
   throw new LogboomError('DATA_CORRUPT', `A ${what} is stored under the wrong key.`);
-}
-
-async function forEachEntry(
-  reader: StateReader,
-  keyspace: (typeof Keyspace)[keyof typeof Keyspace],
-  visit: (entry: IndexEntry) => void,
-): Promise<void> {
-  const { from, to } = keyspaceRange(keyspace);
-  for (let start = from; ;) {
-    const entries = await reader.scanIndex({ from: start, to, limit: scanLimit });
-    entries.forEach(visit);
-    const last = entries.at(-1);
-    if (last === undefined || entries.length < scanLimit) return;
-    start = new Uint8Array(last.key.length + 1);
-    start.set(last.key);
-  }
 }

@@ -23,7 +23,7 @@ export { restoreSnapshot, type RestoreSnapshotParts, type SegmentTarget } from '
 export type * from './common/types.js';
 export { removeDamaged, verifyArchive, type ArchiveVerification } from './read/verification.js';
 export type { WriteSnapshotParts } from './write/writer.js';
-export { indexPages, isLiveEntry } from './common/state-pages.js';
+export { isLiveEntry } from './common/state-pages.js';
 export type { Claim } from './format/claim.js';
 export type { StoredClaim } from './write/claims.js';
 export { folderLevels, newestLsn, parseSegmentObjectName, restorePlanName } from './format/names.js';

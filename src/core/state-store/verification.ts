@@ -1,4 +1,5 @@
 import { asLsn, type Lsn } from '../../lib/base/ids.js';
+import { indexPages } from '../../lib/base/index-scan.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
 import { StoreCorruption, type StoreEntry } from './common/ordered-store.js';
 import {
@@ -11,7 +12,7 @@ import {
   unsealed,
 } from './common/sealed-values.js';
 import type { PairSnapshot } from './state-snapshot.js';
-import type { LogicalView } from '../../lib/base/state-machine.js';
+import type { LogicalView, StateScan } from '../../lib/base/state-machine.js';
 import type { DamagedValue, StateStoreVerification } from './common/types.js';
 
 const damagedMax = 1000;
@@ -31,7 +32,7 @@ export async function verifySnapshot(
 ): Promise<StateStoreVerification> {
   const scan = new Scan(snapshot, crc32, view);
   for (const database of ['records', 'index'] as const) {
-    const pages = database === 'records' ? recordsPages(snapshot) : indexPages(snapshot);
+    const pages = database === 'records' ? recordsPages(snapshot) : sealedIndexPages(snapshot);
     try {
       for await (const entries of pages) {
         signal?.throwIfAborted();
@@ -46,6 +47,11 @@ export async function verifySnapshot(
   return scan.result();
 }
 
+function sealedIndexPages(snapshot: PairSnapshot): AsyncGenerator<StoreEntry[]> {
+  const sealed: StateScan = { scanIndex: (range) => snapshot.sealedIndex(range) };
+  return indexPages(sealed, { from: firstIndexKey, to: endOfIndexKeys }, stepEntries);
+}
+
 async function* recordsPages(snapshot: PairSnapshot): AsyncGenerator<StoreEntry[]> {
   let from: Lsn = asLsn(0);
   const to = asLsn(snapshot.appliedLsn + 1);
@@ -55,17 +61,6 @@ async function* recordsPages(snapshot: PairSnapshot): AsyncGenerator<StoreEntry[
     if (last === undefined) return;
     yield entries;
     from = asLsn((lsnOfRecordsKey(last.key) ?? to) + 1);
-  }
-}
-
-async function* indexPages(snapshot: PairSnapshot): AsyncGenerator<StoreEntry[]> {
-  let from: Uint8Array = firstIndexKey;
-  for (;;) {
-    const entries = await snapshot.sealedIndex({ from, to: endOfIndexKeys, limit: stepEntries });
-    const last = entries.at(-1);
-    if (last === undefined) return;
-    yield entries;
-    from = Buffer.concat([last.key, Uint8Array.of(0)]);
   }
 }
 

@@ -18,11 +18,6 @@ export const nodeKey = (nodeId: number): Uint8Array => integerKey(Keyspace.node,
 export const partitionKey = (partitionId: number): Uint8Array => integerKey(Keyspace.partition, partitionId);
 export const settingKey = (name: string): Uint8Array => Uint8Array.of(Keyspace.setting, ...encodeUtf8(name));
 
-/** Returns the range of all keys of a keyspace: `from <= key < to`. */
-export function keyspaceRange(keyspace: Keyspace): { from: Uint8Array; to: Uint8Array } {
-  return { from: Uint8Array.of(keyspace), to: Uint8Array.of(keyspace + 1) };
-}
-
 function integerKey(keyspace: Keyspace, id: number): Uint8Array {
   const key = new Uint8Array(5);
   key[0] = keyspace;

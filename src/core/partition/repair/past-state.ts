@@ -1,8 +1,9 @@
 /** Gives access to a replica's past states: a snapshot in the repository, or the empty state, and the entries that follow it. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
+import { indexPages } from '../../../lib/base/index-scan.js';
 import type { IndexEntry, LogicalView, PastState } from '../../../lib/base/state-machine.js';
-import { indexPages, isLiveEntry, readIndexEntries, readRecordsEntries, unlessUnusable } from '../../snapshot/index.js';
+import { isLiveEntry, readIndexEntries, readRecordsEntries, unlessUnusable } from '../../snapshot/index.js';
 import type { Manifest, PartitionArchive } from '../../snapshot/index.js';
 import type { StateSnapshot } from '../../state-store/index.js';
 import type { StoredEntries } from '../../wal/index.js';

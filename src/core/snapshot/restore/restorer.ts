@@ -3,6 +3,7 @@ import { linkAbort } from '../../../lib/async/abort.js';
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn } from '../../../lib/base/ids.js';
+import { behind, indexPages } from '../../../lib/base/index-scan.js';
 import type { Disk } from '../../../lib/base/ports/disk.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
@@ -30,7 +31,7 @@ import { fetchChunk, type ChunkSource } from '../read/chunk-source.js';
 import { readAllSegments } from '../read/segment-pages.js';
 import { corrupt } from '../common/failures.js';
 import { readAhead } from '../common/in-flight.js';
-import { behind, indexPages, isOfMachine } from '../common/state-pages.js';
+import { isOfMachine } from '../common/state-pages.js';
 import {
   contentHashOf,
   descriptorChunksOf,

@@ -7,6 +7,7 @@
  * segments that have come and gone, and those give the pages. The totals of the pages are then compared with the state's.
  */
 import { createHash } from 'node:crypto';
+import { behind, indexPages } from '../../../lib/base/index-scan.js';
 import { nextInteger } from '../../../lib/base/ports/random.js';
 import type {
   DescriptorKeys,
@@ -16,7 +17,6 @@ import type {
   SealedSummary,
   StateScan,
 } from '../../../lib/base/state-machine.js';
-import { behind, indexPages } from '../common/state-pages.js';
 import type { ChunkRange, IndexChunk, Manifest, ManifestChunk, ManifestSegment, Paging } from '../common/types.js';
 import { ChunkBuilder, hexOf } from '../format/chunk.js';
 import { descriptorChunksOf, fileBytesOf, pagesOf } from '../format/manifest.js';

@@ -1,15 +1,16 @@
 import { totalBytes } from '../../../lib/base/bytes.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type PartitionId } from '../../../lib/base/ids.js';
+import { behind, indexPages } from '../../../lib/base/index-scan.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { IndexEntry, LogicalView } from '../../../lib/base/state-machine.js';
+import type { LogicalView } from '../../../lib/base/state-machine.js';
 import { ObjectStoreError, type ObjectEntry, type ObjectStore } from '../../object-store/types.js';
 import type { StateSnapshot } from '../../state-store/index.js';
 import { ArchivedObjects } from '../read/archived-objects.js';
 import { ChunkBuilder } from '../format/chunk.js';
 import { FreshChunks } from './fresh-chunks.js';
-import { behind, isLiveEntry, isLiveRecord } from '../common/state-pages.js';
+import { isLiveEntry, isLiveRecord } from '../common/state-pages.js';
 import { contentHashOf, encodeManifest, manifestChecksum } from '../format/manifest.js';
 import {
   defaultSnapshotSizes,
@@ -127,14 +128,10 @@ export class PinnedSnapshot {
   async #indexChunk({ firstKeyHex, lastKeyHex, bytes }: IndexChunk): Promise<Uint8Array> {
     const { state } = this.#parts;
     const builder = new ChunkBuilder('index', bytes);
-    const to = behind(Buffer.from(lastKeyHex, 'hex'));
-    for (let from: Uint8Array = Buffer.from(firstKeyHex, 'hex'); ;) {
-      const page: readonly IndexEntry[] = await state.scanIndex({ from, to, limit: pageEntries });
+    const range = { from: Buffer.from(firstKeyHex, 'hex'), to: behind(Buffer.from(lastKeyHex, 'hex')) };
+    for await (const page of indexPages(state, range))
       for (const entry of page) if (isLiveEntry(this.#view, entry)) builder.addIndex(entry);
-      const last = page.at(-1);
-      if (last === undefined) return builder.seal();
-      from = behind(last.key);
-    }
+    return builder.seal();
   }
 
   async #recordsChunk({ firstLsn, lastLsn, bytes }: RecordsChunk): Promise<Uint8Array> {

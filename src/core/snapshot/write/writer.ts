@@ -4,6 +4,7 @@ import { inSlices } from '../../../lib/async/steps.js';
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
+import { indexPages } from '../../../lib/base/index-scan.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { IndexEntry, LogicalView, NamedSegment, SealedSummary } from '../../../lib/base/state-machine.js';
@@ -23,7 +24,7 @@ import type { FreshChunks } from './fresh-chunks.js';
 import { TasksInFlight } from '../common/in-flight.js';
 import { KeyCuts } from './key-cuts.js';
 import { listAll } from '../common/listing.js';
-import { indexPages, isLiveEntry, isLiveRecord, isOfMachine } from '../common/state-pages.js';
+import { isLiveEntry, isLiveRecord, isOfMachine } from '../common/state-pages.js';
 import {
   contentHashOf,
   encodeManifestInSteps,

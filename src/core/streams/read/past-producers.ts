@@ -1,8 +1,9 @@
 /** A stream's producers as they were when it ended at an earlier seq, for a recovery. */
+import { indexPages } from '../../../lib/base/index-scan.js';
 import type { IndexEntry } from '../../../lib/base/state-machine.js';
 import type { StreamView } from '../common/types.js';
 import { decodeProducerValue, encodeProducerValue, type ProducerValue } from '../format/index-values.js';
-import { checkpointRange, Keyspace, streamRange, type KeyRange } from '../format/keys.js';
+import { checkpointRange, Keyspace, streamRange } from '../format/keys.js';
 import { batchHolding } from './batch-search.js';
 import type { HistoryReader } from './history.js';
 import { scanProducerBatches } from './producer-batches.js';
@@ -11,16 +12,6 @@ import { scanProducerBatches } from './producer-batches.js';
 const entriesMax = 128;
 const batchesMax = 1000;
 
-async function* pagesOf(reader: HistoryReader, range: KeyRange): AsyncIterable<IndexEntry[]> {
-  for (let { from } = range; ;) {
-    const entries = await reader.scanIndex({ from, to: range.to, limit: entriesMax });
-    const last = entries.at(-1);
-    if (last === undefined) return;
-    yield entries;
-    from = Uint8Array.of(...last.key, 0);
-  }
-}
-
 /** Yields the producers that the stream had before its record `endSeq`. */
 async function* producersBefore(
   reader: HistoryReader,
@@ -28,7 +19,7 @@ async function* producersBefore(
   endSeq: number,
 ): AsyncIterable<{ readonly key: Uint8Array; readonly producer: ProducerValue; readonly isAhead: boolean }> {
   const endLsn = endSeq < stream.nextSeq ? (await batchHolding(reader, stream, endSeq))?.lsn : undefined;
-  for await (const entries of pagesOf(reader, streamRange(Keyspace.producer, stream.id))) {
+  for await (const entries of indexPages(reader, streamRange(Keyspace.producer, stream.id), entriesMax)) {
     for (const { key, value } of entries) {
       const producer = decodeProducerValue(value);
       const isAhead = producer.nextNumber > 0 && producer.lastSeq >= endSeq;
@@ -57,7 +48,7 @@ export async function* producerEntriesAt(
   }
   // The checkpoints are read in the order of their keys, so that each chunk of a snapshot is fetched only once.
   for (const lsn of checkpoints.sort((a, b) => a - b))
-    for await (const pieces of pagesOf(reader, checkpointRange(stream.id, lsn))) yield* pieces;
+    for await (const pieces of indexPages(reader, checkpointRange(stream.id, lsn), entriesMax)) yield* pieces;
 }
 
 async function rewound(

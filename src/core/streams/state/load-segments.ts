@@ -1,5 +1,6 @@
 /** Loads the table of segments: from the stored directory if that is current, or else from the descriptors. */
 import { isLogboomError } from '../../../lib/base/errors.js';
+import { forEachEntry } from '../../../lib/base/index-scan.js';
 import type { IndexEntry, StateReader, StateScan } from '../../../lib/base/state-machine.js';
 import { summaryOf, type SegmentRun, type SegmentSummary } from '../common/segment-summary.js';
 import type { SealedSegment } from '../common/types.js';
@@ -18,7 +19,6 @@ import {
 import { decodeSegmentValue } from '../format/segment-values.js';
 import { scanStoredBatches } from './batch-index.js';
 import type { ClearingWork } from './clearing-work.js';
-import { forEachEntry } from './load.js';
 import type { SegmentTable } from './segment-table.js';
 import type { StreamTable } from './stream-table.js';
 
@@ -34,9 +34,7 @@ export async function loadSegments(
   segments: SegmentTable,
   clearing: ClearingWork,
 ): Promise<void> {
-  await forEachEntry(reader, Keyspace.begunSegment, async (entries) => {
-    for (const { key } of entries) segments.setBegun(keyBegunId(key), true);
-  });
+  await forEachEntry(reader, Keyspace.begunSegment, ({ key }) => segments.setBegun(keyBegunId(key), true));
   const firstSeqOf: FirstSeqOf = (id) => streams.applyingById(id)?.firstSeq ?? Number.MAX_SAFE_INTEGER - 1;
   const stored = await storedRuns(reader).catch(unlessCorrupt);
   const byStream = new Map<number, SegmentRun[]>();
@@ -55,9 +53,7 @@ export async function loadSegments(
 
 /** Visits the stored descriptors in the order of their keys, also those of retired segments. */
 export function forEachDescriptor(state: StateScan, visit: (segment: SealedSegment) => void): Promise<void> {
-  return forEachEntry(state, Keyspace.segment, async (entries) => {
-    for (const { value } of entries) visit(decodeSegmentValue(value));
-  });
+  return forEachEntry(state, Keyspace.segment, ({ value }) => visit(decodeSegmentValue(value)));
 }
 
 function unlessCorrupt(error: unknown): undefined {
@@ -70,9 +66,7 @@ async function storedRuns(reader: StateReader): Promise<SegmentRun[] | undefined
   const stamp = reader.getIndex(directoryStampKey);
   if (stamp === undefined || decodeNumberValue(stamp) !== reader.appliedLsn) return undefined;
   const runs: SegmentRun[] = [];
-  await forEachEntry(reader, Keyspace.run, async (entries) => {
-    for (const { value } of entries) runs.push(decodeRunValue(value));
-  });
+  await forEachEntry(reader, Keyspace.run, ({ value }) => runs.push(decodeRunValue(value)));
   return runs;
 }
 
@@ -81,9 +75,8 @@ async function rebuiltRuns(
   { directory, runSegmentsMax }: SegmentTable,
   firstSeqOf: FirstSeqOf,
 ): Promise<SegmentRun[]> {
-  const remove = async (entries: IndexEntry[]): Promise<void> => {
-    for (const { key } of entries) directory.removeRun({ streamId: keyStreamId(key), fromSeq: keyFirstSeq(key) });
-  };
+  const remove = ({ key }: IndexEntry): void =>
+    directory.removeRun({ streamId: keyStreamId(key), fromSeq: keyFirstSeq(key) });
   // A corrupt run fails the scan, and the pages have the same places.
   await forEachEntry(reader, Keyspace.run, remove).catch(() => forEachEntry(reader, Keyspace.runPage, remove));
   const runs: SegmentRun[] = [];

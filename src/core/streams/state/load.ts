@@ -1,23 +1,15 @@
 /** Loads the in-memory tables from the state store. */
-import type { IndexEntry, StateReader, StateScan } from '../../../lib/base/state-machine.js';
+import { forEachEntry, forEachPage } from '../../../lib/base/index-scan.js';
+import type { IndexEntry, StateReader } from '../../../lib/base/state-machine.js';
 import type { ClearingWork } from './clearing-work.js';
 import { decodeBatchValue, decodeNumberValue, decodeStreamValue } from '../format/index-values.js';
-import {
-  keyFirstSeq,
-  keyMarkLsn,
-  keyProducerLsn,
-  Keyspace,
-  keyspaceRange,
-  keyStreamId,
-  streamRange,
-} from '../format/keys.js';
+import { keyFirstSeq, keyMarkLsn, keyProducerLsn, Keyspace, keyStreamId, streamRange } from '../format/keys.js';
 import { decodeMarkValue } from '../format/erasure-values.js';
 import { decodeTimeResetsValue } from '../format/time-values.js';
 import { noErasures, type ErasureMark, type StreamErasures } from '../common/erasures.js';
 import type { TimeReset } from '../common/time-reset.js';
 import type { StreamState, StreamTable } from './stream-table.js';
 
-const scanLimit = 1000;
 /** The number of streams whose newest batch is looked up at the same time. */
 const concurrency = 64;
 
@@ -25,14 +17,14 @@ const concurrency = 64;
 export async function loadStreams(reader: StateReader, streams: StreamTable, clearing: ClearingWork): Promise<number> {
   let lastAppendMs = 0;
   const resets = new Map<number, TimeReset[]>();
-  await forEachEntry(reader, Keyspace.timeResets, async (entries) => {
-    for (const { key, value } of entries) resets.set(keyStreamId(key), decodeTimeResetsValue(value));
-  });
+  await forEachEntry(reader, Keyspace.timeResets, ({ key, value }) =>
+    resets.set(keyStreamId(key), decodeTimeResetsValue(value)),
+  );
   const erasures = await loadErasures(reader);
-  await forEachEntry(reader, Keyspace.cleared, async (entries) => {
-    for (const { key, value } of entries) clearing.clearedBelow(keyStreamId(key), decodeNumberValue(value));
-  });
-  await forEachEntry(reader, Keyspace.stream, async (entries) => {
+  await forEachEntry(reader, Keyspace.cleared, ({ key, value }) =>
+    clearing.clearedBelow(keyStreamId(key), decodeNumberValue(value)),
+  );
+  await forEachPage(reader, Keyspace.stream, async (entries) => {
     for (let from = 0; from < entries.length; from += concurrency) {
       const loaded = await Promise.all(
         entries.slice(from, from + concurrency).map((entry) => loadStream(reader, entry, resets, erasures)),
@@ -44,26 +36,22 @@ export async function loadStreams(reader: StateReader, streams: StreamTable, cle
       }
     }
   });
-  await forEachEntry(reader, Keyspace.deletedStream, async (entries) => {
-    for (const { key } of entries) clearing.streamDeleted(0, keyStreamId(key));
-  });
-  await forEachEntry(reader, Keyspace.droppedCheckpoint, async (entries) => {
-    for (const { key } of entries) clearing.checkpointDropped(0, keyStreamId(key), keyProducerLsn(key));
-  });
+  await forEachEntry(reader, Keyspace.deletedStream, ({ key }) => clearing.streamDeleted(0, keyStreamId(key)));
+  await forEachEntry(reader, Keyspace.droppedCheckpoint, ({ key }) =>
+    clearing.checkpointDropped(0, keyStreamId(key), keyProducerLsn(key)),
+  );
   return lastAppendMs;
 }
 
 /** Returns the erasures, keyed by stream id. */
 async function loadErasures(reader: StateReader): Promise<Map<number, StreamErasures>> {
   const erasures = new Map<number, { lastLsn: number; marks: ErasureMark[] }>();
-  await forEachEntry(reader, Keyspace.lastErasure, async (entries) => {
-    for (const { key, value } of entries)
-      erasures.set(keyStreamId(key), { lastLsn: decodeNumberValue(value), marks: [] });
-  });
-  await forEachEntry(reader, Keyspace.erasureMark, async (entries) => {
-    for (const { key, value } of entries)
-      erasures.get(keyStreamId(key))?.marks.push({ lsn: keyMarkLsn(key), ranges: decodeMarkValue(value) });
-  });
+  await forEachEntry(reader, Keyspace.lastErasure, ({ key, value }) =>
+    erasures.set(keyStreamId(key), { lastLsn: decodeNumberValue(value), marks: [] }),
+  );
+  await forEachEntry(reader, Keyspace.erasureMark, ({ key, value }) =>
+    erasures.get(keyStreamId(key))?.marks.push({ lsn: keyMarkLsn(key), ranges: decodeMarkValue(value) }),
+  );
   return erasures;
 }
 
@@ -90,20 +78,4 @@ export async function loadStream(
   state.bytesThrough = batch.bytesThrough;
   state.lastAppendMs = batch.appendTimeMs;
   return state;
-}
-
-export async function forEachEntry(
-  reader: StateScan,
-  keyspace: (typeof Keyspace)[keyof typeof Keyspace],
-  visit: (entries: IndexEntry[]) => Promise<void>,
-): Promise<void> {
-  const { from, to } = keyspaceRange(keyspace);
-  for (let start = from; ;) {
-    const entries = await reader.scanIndex({ from: start, to, limit: scanLimit });
-    await visit(entries);
-    const last = entries.at(-1);
-    if (last === undefined || entries.length < scanLimit) return;
-    start = new Uint8Array(last.key.length + 1);
-    start.set(last.key);
-  }
 }

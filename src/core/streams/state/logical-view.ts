@@ -1,5 +1,6 @@
 /** Separates a partition's logical state from stored entries that await deletion or are local to a replica. */
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
+import { forEachEntry } from '../../../lib/base/index-scan.js';
 import type { DescriptorKeys, LogicalView, SealedSummary, StateScan } from '../../../lib/base/state-machine.js';
 import { isTiered } from '../../../lib/base/topic-settings.js';
 import { decodeBatchValue, decodeProducerBatchValue, decodeStreamValue } from '../format/index-values.js';
@@ -16,7 +17,6 @@ import {
 import { decodeSegmentValue } from '../format/segment-values.js';
 import { decodeStoredRecords, storedRecordsBytes } from '../format/stored-records.js';
 import { nameOfCheckpoint } from './clearing-work.js';
-import { forEachEntry } from './load.js';
 import type { PublishedSegments } from './segment-table.js';
 
 /**
@@ -33,19 +33,15 @@ const checkpointOf = (key: Uint8Array): string => nameOfCheckpoint(keyStreamId(k
 export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
   const firstSeqs = new Map<number, number>();
   const tiered = new Set<number>();
-  await forEachEntry(state, Keyspace.stream, async (entries) => {
-    for (const { key, value } of entries) {
-      const { firstSeq, config } = decodeStreamValue(value);
-      firstSeqs.set(keyStreamId(key), firstSeq);
-      if (isTiered(config)) tiered.add(keyStreamId(key));
-    }
+  await forEachEntry(state, Keyspace.stream, ({ key, value }) => {
+    const { firstSeq, config } = decodeStreamValue(value);
+    firstSeqs.set(keyStreamId(key), firstSeq);
+    if (isTiered(config)) tiered.add(keyStreamId(key));
   });
   const sealedSeqs = await sealedSeqsOf(state);
   // Physical deletion removes a dropped checkpoint's tombstone only after its last piece.
   const dropped = new Set<string>();
-  await forEachEntry(state, Keyspace.droppedCheckpoint, async (entries) => {
-    for (const { key } of entries) dropped.add(checkpointOf(key));
-  });
+  await forEachEntry(state, Keyspace.droppedCheckpoint, ({ key }) => dropped.add(checkpointOf(key)));
   /** Returns undefined if the stream does not exist, or no longer does. */
   const firstSeqOf = (key: Uint8Array): number | undefined => firstSeqs.get(keyStreamId(key));
   /** Batches below this seq are deleted, or sealed. */

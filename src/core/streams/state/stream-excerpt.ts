@@ -1,11 +1,12 @@
 /** Reads a few streams of a state whose scans are slow, as those of a snapshot in the repository are. */
+import { forEachEntry, forEachPage } from '../../../lib/base/index-scan.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
 import type { CheckpointPage, StreamView } from '../common/types.js';
 import { decodeProducerValue, decodeStreamValue } from '../format/index-values.js';
 import { entryTimeKey, keyEndSeq, keyProducerId, Keyspace, producerKey, streamRange } from '../format/keys.js';
 import { decodeEntryTimeValue } from '../format/time-values.js';
 import { readCheckpointPage } from './checkpoint-entries.js';
-import { forEachEntry, loadStream } from './load.js';
+import { loadStream } from './load.js';
 import { viewOf } from './stream-table.js';
 
 export type StreamOutline = Omit<StreamView, 'timeResets' | 'erasures'>;
@@ -22,7 +23,7 @@ export async function outlineStreams(
   isWanted: (name: string) => boolean,
 ): Promise<StreamOutline[]> {
   const found: StreamOutline[] = [];
-  await forEachEntry(reader, Keyspace.stream, async (entries) => {
+  await forEachPage(reader, Keyspace.stream, async (entries) => {
     for (const entry of entries.filter(({ value }) => isWanted(decodeStreamValue(value).name)))
       found.push(viewOf(await loadStream(reader, entry, new Map(), new Map())));
   });
@@ -66,9 +67,7 @@ export async function narrowToStream(reader: StateReader, streamId: number): Pro
       return reader.scanIndex({ ...range, from, to });
     },
   };
-  await forEachEntry(narrowed, Keyspace.segment, async (entries) => {
-    for (const { key, value } of entries) descriptors.set(keyEndSeq(key), value);
-  });
+  await forEachEntry(narrowed, Keyspace.segment, ({ key, value }) => descriptors.set(keyEndSeq(key), value));
   return narrowed;
 }
 
