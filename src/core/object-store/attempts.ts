@@ -52,101 +52,97 @@ export interface AttemptFailure {
 }
 
 /**
- * Makes one attempt. `attempt` counts from 1, and `signal` aborts on timeout or cancellation. Calling `transfers` with
- * the size of an upload or download extends the timeout.
+ * Makes one attempt. `signal` aborts on timeout or cancellation. Calling `transfers` with the size of an upload or
+ * download extends the timeout.
  */
-type Send<Result> = (signal: AbortSignal, transfers: (bytes: number) => void, attempt: number) => Promise<Result>;
+type Send<Result> = (signal: AbortSignal, transfers: (bytes: number) => void) => Promise<Result>;
+
+interface AttemptsParts<Request> {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly limits: AttemptLimits;
+  readonly signal: AbortSignal | undefined;
+  /** Classifies an error of the request. */
+  readonly judge: (request: Request, error: unknown) => AttemptFailure;
+}
 
 /** The attempts of one operation. All requests of the operation share one deadline. */
-export class Attempts {
-  readonly #clock: Clock;
-  readonly #random: Random;
-  readonly #limits: AttemptLimits;
-  readonly #signal: AbortSignal | undefined;
+export class Attempts<Request = string> {
+  readonly #parts: AttemptsParts<Request>;
   #deadlineMs: number;
 
-  constructor(parts: {
-    readonly clock: Clock;
-    readonly random: Random;
-    readonly limits: AttemptLimits;
-    readonly signal: AbortSignal | undefined;
-  }) {
-    this.#clock = parts.clock;
-    this.#random = parts.random;
-    this.#limits = parts.limits;
-    this.#signal = parts.signal;
+  constructor(parts: AttemptsParts<Request>) {
+    this.#parts = parts;
     this.#deadlineMs = parts.clock.monotonicMs() + parts.limits.overallTimeoutMs;
   }
 
   /**
-   * @param judge classifies an error of `send`
+   * @param request what `send` does, for the messages of its errors
    * @throws ObjectStoreError the last failure, or the reason of the caller's signal if that aborts
    */
-  async run<Result>(send: Send<Result>, judge: (error: unknown) => AttemptFailure): Promise<Result> {
+  async run<Result>(request: Request, send: Send<Result>): Promise<Result> {
+    const { clock, signal } = this.#parts;
     let isRemedied = false;
     let throttles = 0;
     for (let attempt = 1; ; attempt++) {
-      this.#signal?.throwIfAborted();
-      const failure = await this.#attempt(send, judge, attempt);
+      signal?.throwIfAborted();
+      const failure = await this.#attempt(request, send);
       if ('result' in failure) return failure.result;
       if (failure.remedy !== undefined && !isRemedied) {
         isRemedied = true;
         // A failure of the remedy is ignored, because the next attempt reports the problem.
-        await this.#attempt(failure.remedy, judge, attempt);
+        await this.#attempt(request, failure.remedy);
         continue;
       }
       if (!failure.isTransient) throw failure.error;
       const waitMs =
         failure.isThrottled === true ? this.#throttledWaitMs(++throttles) : this.#waitMs(attempt - throttles);
-      if (waitMs === undefined || this.#clock.monotonicMs() + waitMs >= this.#deadlineMs) throw failure.error;
-      await sleep(this.#clock, waitMs, this.#signal);
+      if (waitMs === undefined || clock.monotonicMs() + waitMs >= this.#deadlineMs) throw failure.error;
+      await sleep(clock, waitMs, signal);
     }
   }
 
   /** Returns undefined if no attempts are left. */
   #waitMs(failures: number): number | undefined {
-    const { attemptsMax, backoffMsMin, backoffMsMax } = this.#limits;
+    const { attemptsMax, backoffMsMin, backoffMsMax } = this.#parts.limits;
     if (failures >= attemptsMax) return undefined;
     const longestMs = backoffMs({ minMs: backoffMsMin, maxMs: backoffMsMax }, failures);
-    return nextInteger(this.#random, Math.max(1, Math.ceil(longestMs)));
+    return nextInteger(this.#parts.random, Math.max(1, Math.ceil(longestMs)));
   }
 
   /** Unlike the other waits, this one is never near zero, because a throttling store would refuse that attempt too. */
   #throttledWaitMs(throttles: number): number | undefined {
-    const { throttled } = this.#limits;
-    return throttles >= throttled.attemptsMax ? undefined : jitteredBackoffMs(throttled, throttles, this.#random);
+    const { throttled } = this.#parts.limits;
+    return throttles >= throttled.attemptsMax ? undefined : jitteredBackoffMs(throttled, throttles, this.#parts.random);
   }
 
-  async #attempt<Result>(
-    send: Send<Result>,
-    judge: (error: unknown) => AttemptFailure,
-    attempt: number,
-  ): Promise<{ readonly result: Result } | AttemptFailure> {
-    const startMs = this.#clock.monotonicMs();
-    let timeoutMs = Math.max(0, Math.min(this.#limits.attemptTimeoutMs, this.#deadlineMs - startMs));
+  async #attempt<Result>(request: Request, send: Send<Result>): Promise<{ readonly result: Result } | AttemptFailure> {
+    const { clock, limits, signal, judge } = this.#parts;
+    const startMs = clock.monotonicMs();
+    let timeoutMs = Math.max(0, Math.min(limits.attemptTimeoutMs, this.#deadlineMs - startMs));
     const controller = new AbortController();
     let timedOut = false;
     const onTimeout = (): void => {
       timedOut = true;
       controller.abort(new Error('timeout'));
     };
-    let timer = this.#clock.setTimer(timeoutMs, onTimeout);
+    let timer = clock.setTimer(timeoutMs, onTimeout);
     const transfers = (bytes: number): void => {
       if (controller.signal.aborted) return;
-      const transferMs = (bytes / this.#limits.bytesPerSecondMin) * 1000;
+      const transferMs = (bytes / limits.bytesPerSecondMin) * 1000;
       timeoutMs += transferMs;
       this.#deadlineMs += transferMs;
       timer.cancel();
-      timer = this.#clock.setTimer(startMs + timeoutMs - this.#clock.monotonicMs(), onTimeout);
+      timer = clock.setTimer(startMs + timeoutMs - clock.monotonicMs(), onTimeout);
     };
-    const unlink = linkAbort(controller, this.#signal);
+    const unlink = linkAbort(controller, signal);
     try {
-      return { result: await orAborted(send(controller.signal, transfers, attempt), controller.signal) };
+      return { result: await orAborted(send(controller.signal, transfers), controller.signal) };
     } catch (error) {
-      this.#signal?.throwIfAborted();
-      if (!timedOut) return judge(error);
+      signal?.throwIfAborted();
+      if (!timedOut) return judge(request, error);
       const message = `there was no answer within ${Math.round(timeoutMs)} ms`;
-      return judge(new AttemptTimeout('UNAVAILABLE', message));
+      return judge(request, new AttemptTimeout('UNAVAILABLE', message));
     } finally {
       timer.cancel();
       unlink();

@@ -75,21 +75,18 @@ export class AzureObjectStore implements ObjectStore {
       ...(isRepair ? {} : { 'if-none-match': '*' }),
     };
     const request = { method: 'PUT', url: this.#urlOf(name), headers, body: parts } as const;
-    return attempts.run(
-      async (abortSignal, transfers) => {
-        transfers(totalBytes(parts));
-        try {
-          const { status } = await this.#bucket.send(request, abortSignal);
-          if (status !== 201) throw new Error(`the answer (HTTP ${status}) does not say that the blob was created`);
-          return 'created';
-        } catch (error) {
-          if (!isRepair && error instanceof Refusal && ['BlobAlreadyExists', 'ConditionNotMet'].includes(error.said))
-            return 'exists';
-          throw error;
-        }
-      },
-      (error) => this.#bucket.judge(`put ${name}`, error),
-    );
+    return attempts.run(`put ${name}`, async (abortSignal, transfers) => {
+      transfers(totalBytes(parts));
+      try {
+        const { status } = await this.#bucket.send(request, abortSignal);
+        if (status !== 201) throw new Error(`the answer (HTTP ${status}) does not say that the blob was created`);
+        return 'created';
+      } catch (error) {
+        if (!isRepair && error instanceof Refusal && ['BlobAlreadyExists', 'ConditionNotMet'].includes(error.said))
+          return 'exists';
+        throw error;
+      }
+    });
   }
 
   get(name: string, options: GetOptions): Promise<Uint8Array> {
@@ -153,10 +150,9 @@ export class AzureObjectStore implements ObjectStore {
         method: 'GET',
         url: `${this.#containerUrl}?${query.toString().replaceAll('+', '%20')}`,
       } as const;
-      const { items, nextMarker } = await this.#bucket.begin(signal).run(
-        async (abortSignal) => pageOf(await this.#bucket.send(request, abortSignal)),
-        (error) => this.#bucket.judge(`list ${prefix}`, error),
-      );
+      const { items, nextMarker } = await this.#bucket
+        .begin(signal)
+        .run(`list ${prefix}`, async (abortSignal) => pageOf(await this.#bucket.send(request, abortSignal)));
       for (const item of items) {
         const name = item.name.slice(this.#namePrefix.length);
         // Other programs may write to the container, so names that are not valid object names are skipped.

@@ -83,21 +83,18 @@ export class GcsObjectStore implements ObjectStore {
     const attempts = this.#bucket.begin(signal);
     checkObjectName(name);
     const resource = JSON.stringify({ name: this.#namePrefix + name, crc32c: checksumOf(parts) });
-    return attempts.run(
-      async (abortSignal, transfers) => {
-        transfers(totalBytes(parts));
-        try {
-          await this.#bucket.send(this.#upload(resource, parts, isRepair), abortSignal);
-          return 'created';
-        } catch (error) {
-          if (!(error instanceof Refusal) || error.status !== 412 || isRepair) throw error;
-          // A policy of the organization refuses with the same status, and nothing is stored then.
-          if (await this.#bucket.ask('GET', this.#urlOf(name), abortSignal)) return 'exists';
-          throw new ObjectStoreError('UNAVAILABLE', `it was refused, though there is no such object: ${error.message}`);
-        }
-      },
-      (error) => this.#bucket.judge(`put ${name}`, error),
-    );
+    return attempts.run(`put ${name}`, async (abortSignal, transfers) => {
+      transfers(totalBytes(parts));
+      try {
+        await this.#bucket.send(this.#upload(resource, parts, isRepair), abortSignal);
+        return 'created';
+      } catch (error) {
+        if (!(error instanceof Refusal) || error.status !== 412 || isRepair) throw error;
+        // A policy of the organization refuses with the same status, and nothing is stored then.
+        if (await this.#bucket.ask('GET', this.#urlOf(name), abortSignal)) return 'exists';
+        throw new ObjectStoreError('UNAVAILABLE', `it was refused, though there is no such object: ${error.message}`);
+      }
+    });
   }
 
   async get(name: string, options: GetOptions): Promise<Uint8Array> {
@@ -116,9 +113,8 @@ export class GcsObjectStore implements ObjectStore {
       fields: 'kind,items(name,size,updated),nextPageToken',
     });
     for (;;) {
-      const { items = [], nextPageToken } = await attempts.run(
-        (abortSignal) => this.#page(query, abortSignal),
-        (error) => this.#bucket.judge(`list ${prefix}`, error),
+      const { items = [], nextPageToken } = await attempts.run(`list ${prefix}`, (abortSignal) =>
+        this.#page(query, abortSignal),
       );
       for (const item of items) {
         const name = item.name.slice(this.#namePrefix.length);
@@ -170,13 +166,11 @@ export class GcsObjectStore implements ObjectStore {
       fields: 'kind,items(name,generation,timeDeleted,hardDeleteTime),nextPageToken',
     });
     for (;;) {
-      const page = await this.#bucket.begin(signal).run(
-        (abortSignal) =>
-          this.#page(query, abortSignal).catch((error: unknown) => {
-            // A bucket without a policy of soft delete refuses that list.
-            if (kind !== 'softDeleted' || !(error instanceof Refusal) || error.status !== 400) throw error;
-          }),
-        (error) => this.#bucket.judge(`list the old versions in ${folder}`, error),
+      const page = await this.#bucket.begin(signal).run(`list the old versions in ${folder}`, (abortSignal) =>
+        this.#page(query, abortSignal).catch((error: unknown) => {
+          // A bucket without a policy of soft delete refuses that list.
+          if (kind !== 'softDeleted' || !(error instanceof Refusal) || error.status !== 400) throw error;
+        }),
       );
       yield* page?.items ?? [];
       if (!page?.nextPageToken) return;

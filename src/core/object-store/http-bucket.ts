@@ -69,7 +69,8 @@ export class HttpBucket {
 
   begin(signal: AbortSignal | undefined): Attempts {
     signal?.throwIfAborted();
-    return new Attempts({ ...this.#options, limits: { ...defaultAttemptLimits, ...this.#options.limits }, signal });
+    const limits = { ...defaultAttemptLimits, ...this.#options.limits };
+    return new Attempts({ ...this.#options, limits, signal, judge: (what, error) => this.#judge(what, error) });
   }
 
   /** @throws Refusal */
@@ -95,20 +96,17 @@ export class HttpBucket {
     const attempts = this.begin(signal);
     checkObjectName(name);
     const headers = offset === undefined ? {} : { range: `bytes=${offset}-${offset + bytesMax - 1}` };
-    return attempts.run(
-      async (abortSignal, onLength) => {
-        const request = { method: 'GET', url, headers, bytesMax, onLength } as const;
-        const response = await this.send(request, abortSignal).catch((error: unknown) => {
-          // The range begins beyond the object's end.
-          if (offset === undefined || !(error instanceof Refusal) || error.status !== 416) throw error;
-        });
-        if (response === undefined) return new Uint8Array(0);
-        const content = contentOf(response, bytesMax, offset);
-        if (offset === undefined) await this.#provider.verify(content, response.headers);
-        return content;
-      },
-      (error) => this.judge(`get ${name}`, error),
-    );
+    return attempts.run(`get ${name}`, async (abortSignal, onLength) => {
+      const request = { method: 'GET', url, headers, bytesMax, onLength } as const;
+      const response = await this.send(request, abortSignal).catch((error: unknown) => {
+        // The range begins beyond the object's end.
+        if (offset === undefined || !(error instanceof Refusal) || error.status !== 416) throw error;
+      });
+      if (response === undefined) return new Uint8Array(0);
+      const content = contentOf(response, bytesMax, offset);
+      if (offset === undefined) await this.#provider.verify(content, response.headers);
+      return content;
+    });
   }
 
   async deleteAll(names: readonly string[], urlOf: (name: string) => string, signal?: AbortSignal): Promise<void> {
@@ -120,13 +118,10 @@ export class HttpBucket {
   }
 
   async delete(what: string, url: string, signal: AbortSignal | undefined): Promise<void> {
-    await this.begin(signal).run(
-      (abortSignal) => this.ask('DELETE', url, abortSignal),
-      (error) => this.judge(`delete ${what}`, error),
-    );
+    await this.begin(signal).run(`delete ${what}`, (abortSignal) => this.ask('DELETE', url, abortSignal));
   }
 
-  judge(what: string, error: unknown): AttemptFailure {
+  #judge(what: string, error: unknown): AttemptFailure {
     const { description, endpoint, credentials } = this.#provider;
     const isUnanswered = error instanceof AttemptTimeout || !isObjectStoreError(error);
     const note = error instanceof Refusal ? throughProxy(endpoint) : isUnanswered ? proxyNote(endpoint, error) : '';

@@ -35,6 +35,12 @@ export const defaultS3Limits: S3Limits = {
   partBytes: 8 * 1024 * 1024,
 };
 
+interface S3Request extends RequestFeatures {
+  readonly what: string;
+}
+
+export type S3Attempts = Attempts<S3Request>;
+
 export interface S3Options {
   readonly location: S3Location;
   readonly clock: Clock;
@@ -68,9 +74,9 @@ export class S3Bucket {
     this.#origin = originOf(options.location);
   }
 
-  begin(signal: AbortSignal | undefined, limits: AttemptLimits = this.limits): Attempts {
+  begin(signal: AbortSignal | undefined, limits: AttemptLimits = this.limits): S3Attempts {
     signal?.throwIfAborted();
-    return new Attempts({ ...this.#options, limits, signal });
+    return new Attempts({ ...this.#options, limits, signal, judge: (request, error) => this.#judge(request, error) });
   }
 
   /** Reads the SDK's own setting: AWS_REQUEST_CHECKSUM_CALCULATION, or request_checksum_calculation of the profile. */
@@ -82,7 +88,7 @@ export class S3Bucket {
     return { Bucket: this.name, Key: this.keyPrefix + name };
   }
 
-  judge(what: string, error: unknown, features: RequestFeatures = {}): AttemptFailure {
+  #judge({ what, ...features }: S3Request, error: unknown): AttemptFailure {
     if (isObjectStoreError(error)) {
       const isTransient = error.code === 'UNAVAILABLE' || error.code === 'CORRUPT';
       if (!isTransient) return { error, isTransient };

@@ -9,10 +9,9 @@ import {
   type CompletedPart,
 } from '@aws-sdk/client-s3';
 import { joinBytes } from '../../lib/base/bytes.js';
-import type { Attempts } from './attempts.js';
 import { checkNameBeginning } from './names.js';
 import { splitIntoChunks } from './parts.js';
-import { contentType, meaningOf, notImplemented, unlessExists, type S3Bucket } from './s3-bucket.js';
+import { contentType, meaningOf, notImplemented, unlessExists, type S3Attempts, type S3Bucket } from './s3-bucket.js';
 import { describeS3Error } from './s3-errors.js';
 import { ObjectStoreError, type ObjectOptions, type UnfinishedUpload } from './types.js';
 
@@ -41,7 +40,7 @@ export class S3Uploads {
    * and the response was lost).
    */
   async put(
-    attempts: Attempts,
+    attempts: S3Attempts,
     name: string,
     parts: readonly Uint8Array[],
     metadata: Record<string, string>,
@@ -78,12 +77,11 @@ export class S3Uploads {
     for (;;) {
       const input = { Bucket: this.#bucket.name, Prefix: this.#bucket.keyPrefix + folder, ...after };
       const page = await attempts.run(
+        { what: `list the unfinished uploads of ${folder} (s3:ListBucketMultipartUploads)` },
         (abortSignal) =>
           this.#bucket.client.send(new ListMultipartUploadsCommand(input), { abortSignal }).catch((error: unknown) => {
             if (describeS3Error(error).status !== notImplemented) throw error;
           }),
-        (error) =>
-          this.#bucket.judge(`list the unfinished uploads of ${folder} (s3:ListBucketMultipartUploads)`, error),
       );
       for (const { Key = '', UploadId = '' } of page?.Uploads ?? []) {
         const name = Key.slice(this.#bucket.keyPrefix.length);
@@ -112,19 +110,16 @@ export class S3Uploads {
     }
   }
 
-  #isThere(attempts: Attempts, name: string): Promise<boolean> {
-    return attempts.run(
-      async (abortSignal) => {
-        try {
-          await this.#head(name, abortSignal);
-          return true;
-        } catch (error) {
-          if (meaningOf(error).code === 'NOT_FOUND') return false;
-          throw error;
-        }
-      },
-      (error) => this.#bucket.judge(`look for ${name}`, error),
-    );
+  #isThere(attempts: S3Attempts, name: string): Promise<boolean> {
+    return attempts.run({ what: `look for ${name}` }, async (abortSignal) => {
+      try {
+        await this.#head(name, abortSignal);
+        return true;
+      } catch (error) {
+        if (meaningOf(error).code === 'NOT_FOUND') return false;
+        throw error;
+      }
+    });
   }
 
   /**
@@ -144,25 +139,22 @@ export class S3Uploads {
     }
   }
 
-  #beginUpload(attempts: Attempts, name: string, Metadata: Record<string, string>): Promise<string> {
-    return attempts.run(
-      async (abortSignal) => {
-        const command = new CreateMultipartUploadCommand({
-          ...this.#bucket.object(name),
-          ContentType: contentType,
-          ...((await this.#bucket.sendsChecksums()) ? crc32Checksum : {}),
-          Metadata,
-        });
-        const { UploadId } = await this.#bucket.client.send(command, { abortSignal });
-        if (UploadId === undefined) throw new Error('the store returned no upload id for a multipart upload');
-        return UploadId;
-      },
-      (error) => this.#bucket.judge(`begin the upload of ${name}`, error, { checksum: true }),
-    );
+  #beginUpload(attempts: S3Attempts, name: string, Metadata: Record<string, string>): Promise<string> {
+    return attempts.run({ what: `begin the upload of ${name}`, checksum: true }, async (abortSignal) => {
+      const command = new CreateMultipartUploadCommand({
+        ...this.#bucket.object(name),
+        ContentType: contentType,
+        ...((await this.#bucket.sendsChecksums()) ? crc32Checksum : {}),
+        Metadata,
+      });
+      const { UploadId } = await this.#bucket.client.send(command, { abortSignal });
+      if (UploadId === undefined) throw new Error('the store returned no upload id for a multipart upload');
+      return UploadId;
+    });
   }
 
   #uploadPart(
-    attempts: Attempts,
+    attempts: S3Attempts,
     part: {
       readonly name: string;
       readonly uploadId: string;
@@ -172,6 +164,7 @@ export class S3Uploads {
   ): Promise<CompletedPart> {
     const Body = joinBytes(part.chunk);
     return attempts.run(
+      { what: `upload part ${part.number} of ${part.name}`, checksum: true },
       async (abortSignal, transfers) => {
         transfers(Body.length);
         const hasChecksum = await this.#bucket.sendsChecksums();
@@ -191,15 +184,15 @@ export class S3Uploads {
           ...(hasChecksum && ChecksumCRC32 !== undefined ? { ChecksumCRC32 } : {}),
         };
       },
-      (error) => this.#bucket.judge(`upload part ${part.number} of ${part.name}`, error, { checksum: true }),
     );
   }
 
   #completeUpload(
-    attempts: Attempts,
+    attempts: S3Attempts,
     upload: { readonly name: string; readonly uploadId: string; readonly uploaded: CompletedPart[] },
   ): Promise<'created' | 'exists' | 'conflict'> {
     return attempts.run(
+      { what: `complete the upload of ${upload.name}`, condition: true, checksum: true },
       async (abortSignal) => {
         const command = new CompleteMultipartUploadCommand({
           ...this.#bucket.object(upload.name),
@@ -215,8 +208,6 @@ export class S3Uploads {
           throw error;
         }
       },
-      (error) =>
-        this.#bucket.judge(`complete the upload of ${upload.name}`, error, { condition: true, checksum: true }),
     );
   }
 
@@ -230,14 +221,12 @@ export class S3Uploads {
     await this.#discardUpload(this.#bucket.begin(undefined, limits), name, UploadId).catch(() => {});
   }
 
-  async #discardUpload(attempts: Attempts, name: string, UploadId: string): Promise<void> {
+  async #discardUpload(attempts: S3Attempts, name: string, UploadId: string): Promise<void> {
     const command = new AbortMultipartUploadCommand({ ...this.#bucket.object(name), UploadId });
-    await attempts.run(
-      (abortSignal) =>
-        this.#bucket.client.send(command, { abortSignal }).catch((error: unknown) => {
-          if (!describeS3Error(error).codes.includes('NoSuchUpload')) throw error;
-        }),
-      (error) => this.#bucket.judge(`abort the upload of ${name}`, error),
+    await attempts.run({ what: `abort the upload of ${name}` }, (abortSignal) =>
+      this.#bucket.client.send(command, { abortSignal }).catch((error: unknown) => {
+        if (!describeS3Error(error).codes.includes('NoSuchUpload')) throw error;
+      }),
     );
   }
 }

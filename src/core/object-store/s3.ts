@@ -18,9 +18,8 @@ import {
   type ObjectVersion,
 } from '@aws-sdk/client-s3';
 import { joinBytes, totalBytes } from '../../lib/base/bytes.js';
-import type { Attempts } from './attempts.js';
 import { checkListing, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
-import { contentType, notImplemented, S3Bucket, unlessExists, type S3Options } from './s3-bucket.js';
+import { contentType, notImplemented, S3Bucket, unlessExists, type S3Attempts, type S3Options } from './s3-bucket.js';
 import { describeS3Error } from './s3-errors.js';
 import { S3Uploads } from './s3-uploads.js';
 import {
@@ -95,21 +94,18 @@ export class S3ObjectStore implements ObjectStore {
   async get(name: string, { signal, bytesMax, offset }: GetOptions): Promise<Uint8Array> {
     const attempts = this.#bucket.begin(signal);
     checkObjectName(name);
-    return attempts.run(
-      async (abortSignal, transfers) => {
-        const range = offset === undefined ? {} : { Range: `bytes=${offset}-${offset + bytesMax - 1}` };
-        const command = new GetObjectCommand({ ...this.#bucket.object(name), ...range });
-        const response = await this.#bucket.client.send(command, { abortSignal }).catch((error: unknown) => {
-          if (offset === undefined || describeS3Error(error).status !== rangeNotSatisfiable) throw error;
-        });
-        if (response === undefined) return new Uint8Array(0);
-        transfers(Math.min(response.ContentLength ?? bytesMax, bytesMax));
-        const bytes = await this.#readBody(response, name, bytesMax, abortSignal);
-        this.#checkContent(name, bytes, offset === undefined ? response : { ...response, Metadata: {} });
-        return bytes;
-      },
-      (error) => this.#bucket.judge(`get ${name}`, error),
-    );
+    return attempts.run({ what: `get ${name}` }, async (abortSignal, transfers) => {
+      const range = offset === undefined ? {} : { Range: `bytes=${offset}-${offset + bytesMax - 1}` };
+      const command = new GetObjectCommand({ ...this.#bucket.object(name), ...range });
+      const response = await this.#bucket.client.send(command, { abortSignal }).catch((error: unknown) => {
+        if (offset === undefined || describeS3Error(error).status !== rangeNotSatisfiable) throw error;
+      });
+      if (response === undefined) return new Uint8Array(0);
+      transfers(Math.min(response.ContentLength ?? bytesMax, bytesMax));
+      const bytes = await this.#readBody(response, name, bytesMax, abortSignal);
+      this.#checkContent(name, bytes, offset === undefined ? response : { ...response, Metadata: {} });
+      return bytes;
+    });
   }
 
   async list(prefix: string, { signal, after = '', limit }: ListOptions): Promise<ObjectEntry[]> {
@@ -118,19 +114,17 @@ export class S3ObjectStore implements ObjectStore {
     const entries: ObjectEntry[] = [];
     let continuation: string | undefined;
     do {
-      const page = await attempts.run(
-        (abortSignal) =>
-          this.#bucket.client.send(
-            new ListObjectsV2Command({
-              Bucket: this.#bucket.name,
-              Prefix: this.#bucket.keyPrefix + prefix,
-              MaxKeys: Math.min(limit - entries.length, namesPerPage),
-              ...(continuation === undefined ? {} : { ContinuationToken: continuation }),
-              ...(after === '' ? {} : { StartAfter: this.#bucket.keyPrefix + after }),
-            }),
-            { abortSignal },
-          ),
-        (error) => this.#bucket.judge(`list ${prefix}`, error),
+      const page = await attempts.run({ what: `list ${prefix}` }, (abortSignal) =>
+        this.#bucket.client.send(
+          new ListObjectsV2Command({
+            Bucket: this.#bucket.name,
+            Prefix: this.#bucket.keyPrefix + prefix,
+            MaxKeys: Math.min(limit - entries.length, namesPerPage),
+            ...(continuation === undefined ? {} : { ContinuationToken: continuation }),
+            ...(after === '' ? {} : { StartAfter: this.#bucket.keyPrefix + after }),
+          }),
+          { abortSignal },
+        ),
       );
       for (const { Key = '', Size = 0, LastModified, StorageClass } of page.Contents ?? []) {
         const name = Key.slice(this.#bucket.keyPrefix.length);
@@ -150,17 +144,14 @@ export class S3ObjectStore implements ObjectStore {
     for (let at = 0; at < names.length; at += namesPerDeletion) {
       const Objects = names.slice(at, at + namesPerDeletion).map((name) => ({ Key: this.#bucket.keyPrefix + name }));
       const what = `delete ${names[at]}${Objects.length > 1 ? ` and ${Objects.length - 1} more` : ''}`;
-      await attempts.run(
-        async (abortSignal) => {
-          const command = new DeleteObjectsCommand({ Bucket: this.#bucket.name, Delete: { Objects, Quiet: true } });
-          addContentMd5(command, await this.#bucket.sendsChecksums());
-          const { Errors = [] } = await this.#bucket.client.send(command, { abortSignal });
-          const failed = Errors.find(({ Code }) => Code !== 'NoSuchKey');
-          if (failed === undefined) return;
-          throw Object.assign(new Error(`${failed.Key}: ${failed.Message}`), { name: failed.Code ?? 'Error' });
-        },
-        (error) => this.#bucket.judge(what, error, { checksum: true }),
-      );
+      await attempts.run({ what, checksum: true }, async (abortSignal) => {
+        const command = new DeleteObjectsCommand({ Bucket: this.#bucket.name, Delete: { Objects, Quiet: true } });
+        addContentMd5(command, await this.#bucket.sendsChecksums());
+        const { Errors = [] } = await this.#bucket.client.send(command, { abortSignal });
+        const failed = Errors.find(({ Code }) => Code !== 'NoSuchKey');
+        if (failed === undefined) return;
+        throw Object.assign(new Error(`${failed.Key}: ${failed.Message}`), { name: failed.Code ?? 'Error' });
+      });
     }
   }
 
@@ -178,12 +169,13 @@ export class S3ObjectStore implements ObjectStore {
   }
 
   async #putWhole(
-    attempts: Attempts,
+    attempts: S3Attempts,
     name: string,
     bytes: Uint8Array,
     { metadata, isRepair }: { readonly metadata: Record<string, string>; readonly isRepair: boolean },
   ): Promise<'created' | 'exists'> {
     return attempts.run(
+      { what: `put ${name}`, condition: !isRepair, checksum: true },
       async (abortSignal, transfers) => {
         transfers(bytes.length);
         const command = new PutObjectCommand({
@@ -196,7 +188,6 @@ export class S3ObjectStore implements ObjectStore {
         });
         return unlessExists(this.#bucket.client.send(command, { abortSignal }));
       },
-      (error) => this.#bucket.judge(`put ${name}`, error, { condition: !isRepair, checksum: true }),
     );
   }
 
@@ -296,14 +287,14 @@ async function listOldVersions(bucket: S3Bucket, folder: string, { signal }: Obj
   let after = {};
   for (;;) {
     const input = { Bucket: bucket.name, Prefix: bucket.keyPrefix + folder, ...after };
-    const page = await bucket.begin(signal).run(
-      (abortSignal) =>
+    const page = await bucket
+      .begin(signal)
+      .run({ what: `list the versions in ${folder} (s3:ListBucketVersions)` }, (abortSignal) =>
         bucket.client.send(new ListObjectVersionsCommand(input), { abortSignal }).catch((error: unknown) => {
           // A store without this request has no versions.
           if (describeS3Error(error).status !== notImplemented) throw error;
         }),
-      (error) => bucket.judge(`list the versions in ${folder} (s3:ListBucketVersions)`, error),
-    );
+      );
     for (const version of page?.Versions ?? []) {
       keysWithVersions.add(version.Key);
       if (version.IsLatest === false) noncurrent.push(version);
@@ -329,11 +320,9 @@ async function discardVersion(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const command = new DeleteObjectCommand({ ...bucket.object(name), VersionId });
-  await bucket.begin(signal).run(
-    (abortSignal) =>
-      bucket.client.send(command, { abortSignal }).catch((error: unknown) => {
-        if (describeS3Error(error).status !== 404) throw error;
-      }),
-    (error) => bucket.judge(`delete an old version of ${name} (s3:DeleteObjectVersion)`, error),
+  await bucket.begin(signal).run({ what: `delete an old version of ${name} (s3:DeleteObjectVersion)` }, (abortSignal) =>
+    bucket.client.send(command, { abortSignal }).catch((error: unknown) => {
+      if (describeS3Error(error).status !== 404) throw error;
+    }),
   );
 }

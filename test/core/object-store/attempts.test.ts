@@ -17,23 +17,27 @@ const limits = {
 };
 
 const failed = new ObjectStoreError('UNAVAILABLE', 'it failed');
+/** A request of these tests is the judge of its own errors. */
+type Judge = (error: unknown) => AttemptFailure;
 const judge =
-  (isTransient: boolean) =>
-  (error: unknown): AttemptFailure => ({ error: error as ObjectStoreError, isTransient });
+  (isTransient: boolean): Judge =>
+  (error) => ({ error: error as ObjectStoreError, isTransient });
 
 function simulated<Result>(
   seed: number,
-  work: (attempts: (signal?: AbortSignal) => Attempts, world: World) => Promise<Result>,
+  work: (attempts: (signal?: AbortSignal) => Attempts<Judge>, world: World) => Promise<Result>,
 ): Promise<Result> {
   const world = new World();
   const parts = { clock: new SimulatedClock(world), random: new RandomStream(seed, 'attempts'), limits };
-  return settleLater(world, () => work((signal) => new Attempts({ ...parts, signal }), world));
+  return settleLater(world, () =>
+    work((signal) => new Attempts<Judge>({ ...parts, signal, judge: (request, error) => request(error) }), world),
+  );
 }
 
 test('an attempt that fails for good is the last', async () => {
   await simulated(1, async (attempts) => {
     let sent = 0;
-    const run = attempts().run(() => (sent++, Promise.reject(failed)), judge(false));
+    const run = attempts().run(judge(false), () => (sent++, Promise.reject(failed)));
     await expect(run).rejects.toBe(failed);
     expect(sent).toBe(1);
   });
@@ -44,7 +48,7 @@ test('waits are drawn by lots up to a limit that doubles', async () => {
   for (let seed = 1; seed <= 200; seed++) {
     await simulated(seed, async (attempts, world) => {
       const at: number[] = [];
-      const run = attempts().run(() => (at.push(world.nowMs), Promise.reject(failed)), judge(true));
+      const run = attempts().run(judge(true), () => (at.push(world.nowMs), Promise.reject(failed)));
       await expect(run).rejects.toBe(failed);
       expect(at).toHaveLength(5);
       at.slice(1).forEach((sentMs, index) => {
@@ -62,8 +66,8 @@ test('throttled attempts are counted apart from other failures, and never follow
   await simulated(1, async (attempts, world) => {
     const at: number[] = [];
     const run = attempts().run(
-      () => (at.push(world.nowMs), Promise.reject(failed)),
       () => ({ error: failed, isTransient: true, isThrottled: at.length <= 6 }),
+      () => (at.push(world.nowMs), Promise.reject(failed)),
     );
     await expect(run).rejects.toBe(failed);
     expect(at).toHaveLength(6 + 5);
@@ -74,7 +78,7 @@ test('throttled attempts are counted apart from other failures, and never follow
 test('an attempt without an answer ends in time, and its signal tells it so', async () => {
   await simulated(1, async (attempts, world) => {
     const signals: AbortSignal[] = [];
-    const run = attempts().run((signal) => (signals.push(signal), new Promise(() => {})), judge(true));
+    const run = attempts().run(judge(true), (signal) => (signals.push(signal), new Promise(() => {})));
     const error: unknown = await run.catch((reason: unknown) => reason);
     expect(isObjectStoreError(error, 'UNAVAILABLE')).toBe(true);
     expect(String(error)).toContain('no answer within 1000 ms');
@@ -87,16 +91,18 @@ test('an attempt without an answer ends in time, and its signal tells it so', as
 
 test('a transfer has the time that its size takes on a slow link, in each attempt and in all together', async () => {
   await simulated(1, async (attempts, world) => {
-    const slowly = async (_: AbortSignal, transfers: (bytes: number) => void, attempt: number): Promise<number> => {
+    let attempt = 0;
+    const slowly = async (_: AbortSignal, transfers: (bytes: number) => void): Promise<number> => {
+      attempt += 1;
       await world.sleep(500);
       transfers(20_000);
       await world.sleep(20_400);
       if (attempt < 3) throw failed;
       return attempt;
     };
-    expect(await attempts().run(slowly, judge(true))).toBe(3);
+    expect(await attempts().run(judge(true), slowly)).toBe(3);
     const startMs = world.nowMs;
-    const hanging = attempts().run((_, transfers) => (transfers(20_000), new Promise(() => {})), judge(false));
+    const hanging = attempts().run(judge(false), (_, transfers) => (transfers(20_000), new Promise(() => {})));
     await expect(hanging).rejects.toThrow('no answer within 21000 ms');
     expect(world.nowMs - startMs).toBe(21_000);
   });
@@ -105,9 +111,9 @@ test('a transfer has the time that its size takes on a slow link, in each attemp
 test('several requests of one operation share its time', async () => {
   await simulated(1, async (attempts, world) => {
     const one = attempts();
-    await one.run(() => world.sleep(900), judge(true));
-    for (let request = 0; request < 9; request++) await one.run(() => world.sleep(999), judge(true));
-    const run = one.run(() => world.sleep(999), judge(true));
+    await one.run(judge(true), () => world.sleep(900));
+    for (let request = 0; request < 9; request++) await one.run(judge(true), () => world.sleep(999));
+    const run = one.run(judge(true), () => world.sleep(999));
     await expect(run).rejects.toSatisfy((error) => isObjectStoreError(error, 'UNAVAILABLE'));
     expect(world.nowMs).toBeLessThanOrEqual(10_000);
   });
@@ -117,18 +123,18 @@ test('the signal of the caller ends an attempt and a wait, with its reason', asy
   await simulated(1, async (attempts, world) => {
     const reason = new Error('enough');
     const controllers = [new AbortController(), new AbortController()] as const;
-    const hanging = attempts(controllers[0].signal).run(() => new Promise(() => {}), judge(true));
+    const hanging = attempts(controllers[0].signal).run(judge(true), () => new Promise(() => {}));
     world.after(10, () => controllers[0].abort(reason));
     await expect(hanging).rejects.toBe(reason);
     expect(world.nowMs).toBe(10);
     let sent = 0;
-    const waiting = attempts(controllers[1].signal).run(() => {
+    const waiting = attempts(controllers[1].signal).run(judge(true), () => {
       if (++sent === 3) world.after(0, () => controllers[1].abort(reason));
       return Promise.reject(failed);
-    }, judge(true));
+    });
     await expect(waiting).rejects.toBe(reason);
     expect(sent).toBe(3);
-    const late = attempts(controllers[1].signal).run(() => Promise.resolve(++sent), judge(true));
+    const late = attempts(controllers[1].signal).run(judge(true), () => Promise.resolve(++sent));
     await expect(late).rejects.toBe(reason);
     expect(sent).toBe(3);
   });
