@@ -135,3 +135,20 @@ export class LayoutReader {
     return start;
   }
 }
+
+/**
+ * Decodes a whole value with `read`.
+ *
+ * @throws LogboomError DATA_CORRUPT, also if `read` leaves bytes over
+ */
+export function readLayout<Value>(
+  what: string,
+  bytes: Uint8Array,
+  version: number,
+  read: (reader: LayoutReader) => Value,
+): Value {
+  const reader = new LayoutReader(what, bytes, version);
+  const value = read(reader);
+  reader.end();
+  return value;
+}

@@ -3,7 +3,7 @@
  * the drawings.
  */
 import { encodeUtf8 } from '../../../lib/base/bytes.js';
-import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
+import { LayoutReader, LayoutWriter, readLayout, textBytes } from '../../../lib/base/fixed-layout.js';
 import { asNodeId, asPartitionId, asReplicaId } from '../../../lib/base/ids.js';
 import { slotCount } from './limits.js';
 import { patternOfSlots, slotsOfPattern } from './slots.js';
@@ -36,16 +36,13 @@ export function encodeClusterRecord(record: ClusterRecord): Uint8Array {
 
 /** @throws LogboomError DATA_CORRUPT, like every decoder in this file */
 export function decodeClusterRecord(bytes: Uint8Array): ClusterRecord {
-  const reader = new LayoutReader('cluster record', bytes, version);
-  const record = {
+  return readLayout('cluster record', bytes, version, (reader) => ({
     featureLevel: reader.uint32(),
     entryTimeMs: reader.uint64(),
     tableVersion: reader.uint64(),
     clusterId: reader.text(),
     repositoryId: reader.text(),
-  };
-  reader.end();
-  return record;
+  }));
 }
 
 export function encodeNode(node: NodeView): Uint8Array {
@@ -70,8 +67,7 @@ export function encodeNode(node: NodeView): Uint8Array {
 }
 
 export function decodeNode(bytes: Uint8Array): NodeView {
-  const reader = new LayoutReader('node', bytes, version);
-  const node = {
+  return readLayout('node', bytes, version, (reader) => ({
     id: asNodeId(reader.uint32()),
     state: choice(reader, nodeStates, 'node state'),
     featureLevel: reader.uint32(),
@@ -86,9 +82,7 @@ export function decodeNode(bytes: Uint8Array): NodeView {
     repositoryId: reader.text(),
     advertisedAddresses: texts(reader),
     retiredIncarnations: texts(reader),
-  };
-  reader.end();
-  return node;
+  }));
 }
 
 export function encodePartition(partition: PartitionView): Uint8Array {
@@ -144,10 +138,11 @@ export function encodeSetting(setting: SettingView): Uint8Array {
 }
 
 export function decodeSetting(bytes: Uint8Array): SettingView {
-  const reader = new LayoutReader('cluster setting', bytes, version);
-  const setting = { version: reader.uint64(), name: reader.text(), value: reader.text() };
-  reader.end();
-  return setting;
+  return readLayout('cluster setting', bytes, version, (reader) => ({
+    version: reader.uint64(),
+    name: reader.text(),
+    value: reader.text(),
+  }));
 }
 
 export function encodeSlots(slots: Uint16Array): Uint8Array {

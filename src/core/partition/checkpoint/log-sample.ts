@@ -2,7 +2,7 @@
  * Two replicas compare their logs at one LSN. Terms alone do not suffice, because a node that has forgotten its votes can
  * help to elect a second leader of the same term. docs/formats/partition.md has the layouts.
  */
-import { LayoutReader, LayoutWriter } from '../../../lib/base/fixed-layout.js';
+import { LayoutReader, LayoutWriter, readLayout } from '../../../lib/base/fixed-layout.js';
 import { asLsn, asReplicaId, type Lsn, type ReplicaId } from '../../../lib/base/ids.js';
 
 const version = 1;
@@ -67,14 +67,11 @@ export function encodeSampleResponse({ lsn, termMin, termMax, checksum, isLeader
 
 /** @throws LogboomError DATA_CORRUPT */
 export function decodeSampleResponse(bytes: Uint8Array): SampleResponse {
-  const reader = new LayoutReader('log sample', bytes, version);
-  const response = {
+  return readLayout('log sample', bytes, version, (reader) => ({
     lsn: asLsn(reader.uint64()),
     termMin: reader.uint64(),
     termMax: reader.uint64(),
     checksum: reader.uint32(),
     isLeader: reader.uint8() === 1,
-  };
-  reader.end();
-  return response;
+  }));
 }

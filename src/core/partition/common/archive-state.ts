@@ -3,7 +3,7 @@
  * below 0x10 belong to the partition; see conf-state.ts. docs/formats/partition.md has the layouts.
  */
 import { encodeUtf8 } from '../../../lib/base/bytes.js';
-import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
+import { LayoutReader, LayoutWriter, readLayout, textBytes } from '../../../lib/base/fixed-layout.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { Claim } from '../../snapshot/index.js';
 import type { StateHash } from '../../state-store/index.js';
@@ -52,13 +52,12 @@ export function encodeCheckpoints(marks: readonly CheckpointMark[]): Uint8Array 
 /** @throws LogboomError DATA_CORRUPT */
 export function decodeCheckpoints(bytes: Uint8Array | undefined): CheckpointMark[] {
   if (bytes === undefined) return [];
-  const reader = new LayoutReader('list of checkpoints', bytes, version);
-  const marks = Array.from({ length: reader.uint8() }, () => ({
-    lsn: asLsn(reader.uint64()),
-    hashBefore: { low: reader.uint32(), high: reader.uint32() },
-  }));
-  reader.end();
-  return marks;
+  return readLayout('list of checkpoints', bytes, version, (reader) =>
+    Array.from({ length: reader.uint8() }, () => ({
+      lsn: asLsn(reader.uint64()),
+      hashBefore: { low: reader.uint32(), high: reader.uint32() },
+    })),
+  );
 }
 
 export function encodeArchive({ archivedLsn, manifest, trimPoint }: ArchiveState): Uint8Array {
@@ -87,10 +86,7 @@ export function encodeOwnClaim({ number, token }: Claim): Uint8Array {
 /** Returns the number 0 before the first claim. @throws LogboomError DATA_CORRUPT */
 export function decodeOwnClaim(bytes: Uint8Array | undefined): Claim {
   if (bytes === undefined) return { number: 0, token: '' };
-  const reader = new LayoutReader('claim', bytes, version);
-  const claim = { number: reader.uint64(), token: reader.text() };
-  reader.end();
-  return claim;
+  return readLayout('claim', bytes, version, (reader) => ({ number: reader.uint64(), token: reader.text() }));
 }
 
 export const encodeRestoredLsn = (lsn: Lsn): Uint8Array => new LayoutWriter(version, 9).uint64(lsn).finish();
@@ -98,8 +94,5 @@ export const encodeRestoredLsn = (lsn: Lsn): Uint8Array => new LayoutWriter(vers
 /** @throws LogboomError DATA_CORRUPT */
 export function decodeRestoredLsn(bytes: Uint8Array | undefined): Lsn {
   if (bytes === undefined) return asLsn(0);
-  const reader = new LayoutReader('restored LSN', bytes, version);
-  const lsn = asLsn(reader.uint64());
-  reader.end();
-  return lsn;
+  return readLayout('restored LSN', bytes, version, (reader) => asLsn(reader.uint64()));
 }

@@ -4,9 +4,8 @@
  * hash.
  */
 import { InvariantViolation } from '../../../lib/base/assert.js';
-import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { encodeEntry, splitEntry } from '../../../lib/base/command-entry.js';
-import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
+import { LayoutReader, LayoutWriter } from '../../../lib/base/fixed-layout.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { EntryKind, type RaftEntry } from '../../raft/types.js';
 import type { Claim } from '../../snapshot/index.js';
@@ -53,14 +52,7 @@ export function encodePartitionCommand(command: PartitionCommand): Uint8Array {
   }
   if (command.type === 'claim')
     return encodeEntry({ type: types.claim, header: encodeOwnClaim(command), payload: nothing });
-  const { archivedLsn, trimPoint } = command;
-  const manifest = encodeUtf8(command.manifest);
-  const header = new LayoutWriter(version, 17 + textBytes(manifest))
-    .uint64(archivedLsn)
-    .uint64(trimPoint)
-    .text(manifest)
-    .finish();
-  return encodeEntry({ type: types.archive, header, payload: nothing });
+  return encodeEntry({ type: types.archive, header: encodeArchive(command), payload: nothing });
 }
 
 /** @throws InvariantViolation: a committed entry cannot be skipped, so a replica that cannot decode it must stop */

@@ -3,7 +3,7 @@
  * history (safety rule "A prefix holds one history"). docs/formats/partition.md has the layouts.
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { LayoutReader, LayoutWriter } from '../../../lib/base/fixed-layout.js';
+import { LayoutWriter, readLayout } from '../../../lib/base/fixed-layout.js';
 import { asLsn, type Lsn, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
 import type { ReplicaHost } from '../common/replica-host.js';
 
@@ -32,8 +32,5 @@ export async function askArchivedLsn(
     if (isLogboomError(error, 'DATA_CORRUPT') || isLogboomError(error, 'UNIMPLEMENTED')) return undefined;
     throw error;
   }
-  const reader = new LayoutReader('archived LSN', answer, version);
-  const lsn = asLsn(reader.uint64());
-  reader.end();
-  return lsn;
+  return readLayout('archived LSN', answer, version, (reader) => asLsn(reader.uint64()));
 }

@@ -16,7 +16,7 @@
  * returns the chunk as stored, and `close` returns nothing.
  */
 import { encodeUtf8 } from '../../../lib/base/bytes.js';
-import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
+import { LayoutReader, LayoutWriter, readLayout, textBytes } from '../../../lib/base/fixed-layout.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 
 const version = 1;
@@ -50,10 +50,7 @@ export function encodePeerRequest(request: PeerRequest): Uint8Array {
 
 /** @throws LogboomError DATA_CORRUPT */
 export function decodePeerRequest(bytes: Uint8Array): PeerRequest {
-  const reader = new LayoutReader('request for a snapshot', bytes, version);
-  const request = decodeKind(reader);
-  reader.end();
-  return request;
+  return readLayout('request for a snapshot', bytes, version, decodeKind);
 }
 
 function decodeKind(reader: LayoutReader): PeerRequest {

@@ -10,7 +10,7 @@
  * The request shares a call with those of install/peer-messages.ts. An older release refuses it.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { LayoutReader, LayoutWriter } from '../../../lib/base/fixed-layout.js';
+import { LayoutReader, LayoutWriter, readLayout } from '../../../lib/base/fixed-layout.js';
 import { asReplicaId, noReplica, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -57,10 +57,9 @@ export async function votersWithoutSelf(
   if (leader === replicaId || leader === noReplica) return votersWithout(parts, replicaId, intact, signal);
   const request = new LayoutWriter(version, 18).uint8(spareKind).uint64(replicaId).uint64(intact).finish();
   const answer = await host.ask(partitionId, leader, request, { ...askLimits, signal });
-  const reader = new LayoutReader('list of voters', answer, version);
-  const voters = Array.from({ length: reader.uint8() }, () => asReplicaId(reader.uint64()));
-  reader.end();
-  return voters;
+  return readLayout('list of voters', answer, version, (reader) =>
+    Array.from({ length: reader.uint8() }, () => asReplicaId(reader.uint64())),
+  );
 }
 
 /** @throws LogboomError as {@link votersWithoutSelf} does */

@@ -1,6 +1,6 @@
 /** The value of the index database that is about epochs; the drawing is in docs/formats/streams.md. */
 import { encodeUtf8 } from '../../../lib/base/bytes.js';
-import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
+import { LayoutWriter, readLayout, textBytes } from '../../../lib/base/fixed-layout.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
 import { lastEpochsKey } from './keys.js';
 
@@ -22,8 +22,5 @@ export function encodeLastEpochsValue({ lsn, history }: LastEpochs): Uint8Array 
 export function lastEpochsOf(state: Pick<StateReader, 'getIndex'>): LastEpochs {
   const bytes = state.getIndex(lastEpochsKey);
   if (bytes === undefined) return { lsn: 0, history: '' };
-  const reader = new LayoutReader('last epochs', bytes, version);
-  const value = { lsn: reader.uint64(), history: reader.text() };
-  reader.end();
-  return value;
+  return readLayout('last epochs', bytes, version, (reader) => ({ lsn: reader.uint64(), history: reader.text() }));
 }

@@ -1,6 +1,6 @@
 /** Values of the index database; the keys are in keys.ts, the drawings in docs/formats/streams.md. */
 import { encodeUtf8 } from '../../../lib/base/bytes.js';
-import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
+import { LayoutReader, LayoutWriter, readLayout, textBytes } from '../../../lib/base/fixed-layout.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { topicSettingNames, withoutUnset, type TopicSettingName } from '../../../lib/base/topic-settings.js';
 import type { StreamFork } from '../common/fork.js';
@@ -407,8 +407,5 @@ export function encodeNumberValue(value: number): Uint8Array {
 }
 
 export function decodeNumberValue(bytes: Uint8Array): number {
-  const reader = new LayoutReader('number', bytes, version);
-  const value = reader.uint64();
-  reader.end();
-  return value;
+  return readLayout('number', bytes, version, (reader) => reader.uint64());
 }

@@ -1,5 +1,5 @@
 /** Values of the index database that are about time; the drawings are in docs/formats/streams.md. */
-import { LayoutReader, LayoutWriter } from '../../../lib/base/fixed-layout.js';
+import { LayoutReader, LayoutWriter, readLayout } from '../../../lib/base/fixed-layout.js';
 import type { TimeReset } from '../common/time-reset.js';
 
 const version = 1;
@@ -19,10 +19,10 @@ export function encodeEntryTimeValue({ latestMs, isPerStream }: EntryTimeValue):
 
 export function decodeEntryTimeValue(bytes: Uint8Array): EntryTimeValue {
   const isPerStream = bytes[0] === perStreamVersion;
-  const reader = new LayoutReader('entry time', bytes, isPerStream ? perStreamVersion : version);
-  const latestMs = reader.uint64();
-  reader.end();
-  return { latestMs, isPerStream };
+  return readLayout('entry time', bytes, isPerStream ? perStreamVersion : version, (reader) => ({
+    latestMs: reader.uint64(),
+    isPerStream,
+  }));
 }
 
 export function encodeTimeResetsValue(resets: readonly TimeReset[]): Uint8Array {
