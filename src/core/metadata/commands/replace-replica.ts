@@ -1,6 +1,6 @@
-import { acceptedPartition, nodeNotFound, partitionNotFound, type CommandDefinition } from './apply-context.js';
+import { nodeNotFound, type CommandDefinition } from './apply-context.js';
 import type { ReplaceReplicaCommand } from './commands.js';
-import { countRefusal, findReplica, withRebuiltReplica, quorumRefusal, replicaNotFound } from './replica-edits.js';
+import { countRefusal, onReplica, quorumRefusal, withRebuiltReplica } from './replica-edits.js';
 
 export const replaceReplica: CommandDefinition<ReplaceReplicaCommand> = {
   type: 8,
@@ -12,16 +12,12 @@ export const replaceReplica: CommandDefinition<ReplaceReplicaCommand> = {
   decode: (header) => ({ type: 'replace-replica', partitionId: header.integer(), replicaId: header.integer() }),
 
   /** The command is idempotent by replica id: a repeated command finds the replica already lost or gone. */
-  apply(command, { draft }) {
-    const partition = draft.partition(command.partitionId);
-    if (partition === undefined) return partitionNotFound(command.partitionId);
-    const replica = findReplica(partition, command.replicaId);
-    if (replica === 'never') return replicaNotFound(partition, command.replicaId);
-    if (replica === 'gone' || replica.state === 'lost') return acceptedPartition(partition);
+  apply: onReplica((partition, replica, draft) => {
+    if (replica.state === 'lost') return undefined;
     if (draft.node(replica.nodeId) === undefined) return nodeNotFound(replica.nodeId);
     const refusal = quorumRefusal(partition, (one) => one === replica) ?? countRefusal(partition, 1, draft);
     if (refusal !== undefined) return refusal;
     draft.putPartition(withRebuiltReplica(partition, replica));
-    return acceptedPartition(partition);
-  },
+    return undefined;
+  }),
 };

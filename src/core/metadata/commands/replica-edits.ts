@@ -1,8 +1,15 @@
 /** Helpers for the commands that change a partition's replicas. */
 import { asReplicaId } from '../../../lib/base/ids.js';
+import type { TableDraft } from '../common/cluster-table.js';
 import { sizeLimitsOf } from '../common/limits.js';
 import type { PartitionView, RefusedResult, ReplicaState, ReplicaView } from '../common/types.js';
-import { refused, type ApplyContext } from './apply-context.js';
+import {
+  acceptedPartition,
+  partitionNotFound,
+  refused,
+  type ApplyContext,
+  type CommandDefinition,
+} from './apply-context.js';
 
 /** Whether the replica is part of the target placement. */
 export const isDesired = (replica: ReplicaView): boolean => replica.state === 'joining' || replica.state === 'settled';
@@ -73,16 +80,20 @@ export function withState(partition: PartitionView, replica: ReplicaView, state:
   };
 }
 
-/** Finds a replica by id. Returns `gone` if the replica was removed, and `never` if the id was never allocated. */
-export function findReplica(partition: PartitionView, replicaId: number): ReplicaView | 'gone' | 'never' {
-  const found = partition.replicas.find((replica) => replica.replicaId === replicaId);
-  if (found !== undefined) return found;
-  return replicaId > 0 && replicaId < partition.nextReplicaId ? 'gone' : 'never';
-}
-
-export function replicaNotFound(partition: PartitionView, replicaId: number): RefusedResult {
-  return refused('REPLICA_NOT_FOUND', `Partition ${partition.id} never had a replica ${replicaId}.`, {
-    partition: partition.id,
-    replica: replicaId,
-  });
+/**
+ * Makes the `apply` of a command that names a replica. Ids are never reused, so a replica with an allocated id that
+ * is not in the list is gone, and the command is accepted without a change.
+ */
+export function onReplica(
+  apply: (partition: PartitionView, replica: ReplicaView, draft: TableDraft) => RefusedResult | undefined,
+): CommandDefinition<{ readonly partitionId: number; readonly replicaId: number }>['apply'] {
+  return ({ partitionId, replicaId }, { draft }) => {
+    const partition = draft.partition(partitionId);
+    if (partition === undefined) return partitionNotFound(partitionId);
+    const replica = partition.replicas.find((one) => one.replicaId === replicaId);
+    if (replica !== undefined) return apply(partition, replica, draft) ?? acceptedPartition(partition);
+    if (replicaId > 0 && replicaId < partition.nextReplicaId) return acceptedPartition(partition);
+    const facts = { partition: partition.id, replica: replicaId };
+    return refused('REPLICA_NOT_FOUND', `Partition ${partition.id} never had a replica ${replicaId}.`, facts);
+  };
 }

@@ -1,6 +1,6 @@
-import { acceptedPartition, partitionNotFound, type CommandDefinition } from './apply-context.js';
+import type { CommandDefinition } from './apply-context.js';
 import type { ReplicaJoinedCommand } from './commands.js';
-import { findReplica, replicaNotFound, withState } from './replica-edits.js';
+import { onReplica, withState } from './replica-edits.js';
 
 export const replicaJoined: CommandDefinition<ReplicaJoinedCommand> = {
   type: 9,
@@ -12,14 +12,10 @@ export const replicaJoined: CommandDefinition<ReplicaJoinedCommand> = {
   decode: (header) => ({ type: 'replica-joined', partitionId: header.integer(), replicaId: header.integer() }),
 
   /** A late report changes nothing if the replica is already leaving, lost or gone. */
-  apply(command, { draft }) {
-    const partition = draft.partition(command.partitionId);
-    if (partition === undefined) return partitionNotFound(command.partitionId);
-    const replica = findReplica(partition, command.replicaId);
-    if (replica === 'never') return replicaNotFound(partition, command.replicaId);
-    if (replica !== 'gone' && replica.state === 'joining') {
+  apply: onReplica((partition, replica, draft) => {
+    if (replica.state === 'joining') {
       draft.putPartition(withState(partition, replica, 'settled'));
     }
-    return acceptedPartition(partition);
-  },
+    return undefined;
+  }),
 };

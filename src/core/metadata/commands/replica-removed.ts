@@ -1,6 +1,6 @@
-import { acceptedPartition, partitionNotFound, refused, type CommandDefinition } from './apply-context.js';
+import { refused, type CommandDefinition } from './apply-context.js';
 import type { ReplicaRemovedCommand } from './commands.js';
-import { findReplica, isDesired, replicaNotFound } from './replica-edits.js';
+import { isDesired, onReplica } from './replica-edits.js';
 
 export const replicaRemoved: CommandDefinition<ReplicaRemovedCommand> = {
   type: 10,
@@ -11,12 +11,7 @@ export const replicaRemoved: CommandDefinition<ReplicaRemovedCommand> = {
 
   decode: (header) => ({ type: 'replica-removed', partitionId: header.integer(), replicaId: header.integer() }),
 
-  apply(command, { draft }) {
-    const partition = draft.partition(command.partitionId);
-    if (partition === undefined) return partitionNotFound(command.partitionId);
-    const replica = findReplica(partition, command.replicaId);
-    if (replica === 'never') return replicaNotFound(partition, command.replicaId);
-    if (replica === 'gone') return acceptedPartition(partition);
+  apply: onReplica((partition, replica, draft) => {
     if (isDesired(replica)) {
       return refused(
         'PLACEMENT_INVALID',
@@ -26,6 +21,6 @@ export const replicaRemoved: CommandDefinition<ReplicaRemovedCommand> = {
       );
     }
     draft.putPartition({ ...partition, replicas: partition.replicas.filter((one) => one !== replica) });
-    return acceptedPartition(partition);
-  },
+    return undefined;
+  }),
 };

@@ -36,20 +36,22 @@ export function nextMove(state: ClusterState, liveness: Liveness, rules: Placeme
   const metadata = nextMetadataMove(state, liveness, rules.strictZones);
   if (metadata !== undefined) return metadata;
   const planner = new Planner(state, liveness, rules.strictZones === true);
+  const firstMove = (find: (partition: PartitionView) => Move | undefined): Move | undefined =>
+    firstDefined(planner.partitions, find);
   const moving = planner.partitions.filter((partition) => planner.isMoving(partition)).length;
-  const redirect = planner.firstMove((partition) => planner.redirect(partition));
+  const redirect = firstMove((partition) => planner.redirect(partition));
   if (redirect !== undefined) return redirect;
   if (moving < planner.settings.movesMax) {
     const needed =
-      planner.firstMove((partition) => planner.shrink(partition)) ??
-      planner.firstMove((partition) => planner.leaveDeadNode(partition)) ??
-      planner.firstMove((partition) => planner.grow(partition)) ??
-      planner.firstMove((partition) => planner.leaveDrainingNode(partition)) ??
-      planner.firstMove((partition) => planner.spreadZones(partition)) ??
+      firstMove((partition) => planner.shrink(partition)) ??
+      firstMove((partition) => planner.leaveDeadNode(partition)) ??
+      firstMove((partition) => planner.grow(partition)) ??
+      firstMove((partition) => planner.leaveDrainingNode(partition)) ??
+      firstMove((partition) => planner.spreadZones(partition)) ??
       planner.balance();
     if (needed !== undefined) return needed;
   }
-  return planner.firstMove((partition) => planner.preferLeaderZone(partition)) ?? planner.balanceLeaders(rules.pinned);
+  return firstMove((partition) => planner.preferLeaderZone(partition)) ?? planner.balanceLeaders(rules.pinned);
 }
 
 /** Returns the partitions that would get a missing replica, or one for a dead or draining node's, without strict zones. */
@@ -105,15 +107,6 @@ class Planner {
       return isDead(nodeId, this.#liveness, this.settings) || !takesReplicas(nodeId, this.#liveness);
     });
     return !isAtRest(partition) && !isStuck && this.#hasMajority(partition);
-  }
-
-  /** Returns the first move that `find` yields, trying the partitions in id order. */
-  firstMove(find: (partition: PartitionView) => Move | undefined): Move | undefined {
-    for (const partition of this.partitions) {
-      const move = find(partition);
-      if (move !== undefined) return move;
-    }
-    return undefined;
   }
 
   redirect(partition: PartitionView): Move | undefined {
