@@ -1,4 +1,5 @@
 /** Applies one stream's past entries again, in memory, to get back batches that the state store has deleted. */
+import { joinBytes } from '../../lib/base/bytes.js';
 import type { Lsn } from '../../lib/base/ids.js';
 import type { IndexEntry, PastState, StateReader, StateTransaction } from '../../lib/base/state-machine.js';
 import { decodeCommand } from './commands/codec.js';
@@ -66,17 +67,7 @@ export async function replayRange(
 export function replayAppend(data: Uint8Array, { firstSeq, appendTimeMs }: BatchEntry): Uint8Array | undefined {
   const { command } = decodeCommand(data);
   if (command.type !== 'append') return undefined;
-  return joined([encodeStoredHead(command, firstSeq, appendTimeMs), command.payload]);
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const value = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
-  let offset = 0;
-  for (const part of parts) {
-    value.set(part, offset);
-    offset += part.length;
-  }
-  return value;
+  return joinBytes([encodeStoredHead(command, firstSeq, appendTimeMs), command.payload]);
 }
 
 function isKeyOf(streamId: number, key: Uint8Array): boolean {
@@ -124,7 +115,7 @@ class ReplayedState implements StateReader, StateTransaction {
   }
 
   putRecords(...parts: readonly Uint8Array[]): void {
-    this.records.set(this.appliedLsn, joined(parts));
+    this.records.set(this.appliedLsn, joinBytes(parts));
   }
 
   scanIndex({ from, to, reverse = false, limit }: Parameters<StateReader['scanIndex']>[0]): Promise<IndexEntry[]> {
