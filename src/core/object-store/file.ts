@@ -12,7 +12,14 @@ import { createHash } from 'node:crypto';
 import { orAborted } from '../../lib/async/abort.js';
 import { totalBytes } from '../../lib/base/bytes.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
-import { isDiskError, syncIfThere, type Disk, type DiskEntry, type DiskFile } from '../../lib/base/ports/disk.js';
+import {
+  isDiskError,
+  parentOf,
+  syncIfThere,
+  type Disk,
+  type DiskEntry,
+  type DiskFile,
+} from '../../lib/base/ports/disk.js';
 import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { checkListing, checkObjectName, isObjectName } from './names.js';
@@ -580,8 +587,4 @@ interface WalkRequest {
 function tagOf(name: string): string {
   const folder = name.slice(0, name.lastIndexOf('/') + 1);
   return `${createHash('sha256').update(folder).digest('hex').slice(0, 16)}_`;
-}
-
-function parentOf(path: string): string {
-  return path.slice(0, path.lastIndexOf('/')) || '/';
 }

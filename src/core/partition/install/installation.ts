@@ -18,7 +18,7 @@
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, asTerm, noReplica } from '../../../lib/base/ids.js';
-import { replaceFile, syncIfThere, type Disk } from '../../../lib/base/ports/disk.js';
+import { parentOf, replaceFile, syncIfThere, type Disk } from '../../../lib/base/ports/disk.js';
 import type { HardState, LogStart } from '../../raft/types.js';
 import { removeProgress } from '../../snapshot/index.js';
 import type { PartitionLog } from '../../wal/index.js';
@@ -146,4 +146,3 @@ function decodeStart(path: string, bytes: Uint8Array): LogStart {
 }
 
 const isNatural = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) > 0;
-const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/'));

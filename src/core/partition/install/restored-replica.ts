@@ -14,7 +14,7 @@
  */
 import { assert } from '../../../lib/base/assert.js';
 import { asLsn, noReplica, type Lsn, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
-import type { Disk } from '../../../lib/base/ports/disk.js';
+import { parentOf, type Disk } from '../../../lib/base/ports/disk.js';
 import type { Crc32, Environment } from '../../../lib/base/ports/environment.js';
 import type { StateReader, StateTransaction } from '../../../lib/base/state-machine.js';
 import type { ConfState, LogStart } from '../../raft/types.js';
@@ -138,7 +138,7 @@ async function withStore<Result>(
 }
 
 function pathsOf(directory: string): { readonly parent: string; readonly restored: string } {
-  return { parent: directory.slice(0, directory.lastIndexOf('/')), restored: `${directory}.restored` };
+  return { parent: parentOf(directory), restored: `${directory}.restored` };
 }
 
 export interface RestoredLog {
@@ -163,7 +163,7 @@ export async function beginLogs(
   const { disk } = environment;
   await disk.removeTree(directory);
   await disk.makeDirectory(directory);
-  await disk.syncDirectory(directory.slice(0, directory.lastIndexOf('/')));
+  await disk.syncDirectory(parentOf(directory));
   const wal = await Wal.open(environment, options, directory);
   try {
     for (const { partitionId, replicaId, start } of logs) {

@@ -4,7 +4,7 @@
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { readJsonFile, writeJsonFile } from '../../../lib/base/json-file.js';
-import type { Disk } from '../../../lib/base/ports/disk.js';
+import { parentOf, type Disk } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 
 export interface ReplicaFileParts {
@@ -41,7 +41,7 @@ export async function readReplicaRows({ disk, crc32, path }: ReplicaFileParts, f
   }
   // The writer may have been killed between its rename and its sync. The caller deletes data because of these rows, so
   // a power loss must not take them back.
-  await disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/');
+  await disk.syncDirectory(parentOf(path));
   return rows as ReplicaRows;
 }
 

@@ -6,7 +6,7 @@
  */
 import { orAborted } from '../../../lib/async/abort.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { isDiskError } from '../../../lib/base/ports/disk.js';
+import { isDiskError, parentOf } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import { FileNames, idOf, isFileName, nameOf } from './file-names.js';
@@ -335,7 +335,7 @@ export class SegmentFiles {
   async #syncNames(): Promise<void> {
     const { disk } = this.#environment;
     await disk.syncDirectory(this.directory);
-    await disk.syncDirectory(this.directory.slice(0, this.directory.lastIndexOf('/')));
+    await disk.syncDirectory(parentOf(this.directory));
   }
 
   async #list(): Promise<string[]> {

@@ -4,7 +4,7 @@ import { ClassicLevel } from 'classic-level';
 import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { assert } from '../../../lib/base/assert.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
-import type { Disk } from '../../../lib/base/ports/disk.js';
+import { parentOf, type Disk } from '../../../lib/base/ports/disk.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { Reservations } from '../../disk-space/disk-space.js';
 import {
@@ -118,7 +118,6 @@ export class LevelDbProvider implements OrderedStoreProvider {
 }
 
 const stagingOf = (path: string): string => `${path}.creating`;
-const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/')) || '/';
 
 /**
  * LevelDB does not sync the first manifest of a new database, so a power loss can leave that database missing or

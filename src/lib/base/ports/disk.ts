@@ -105,6 +105,8 @@ export function isDiskError(error: unknown, code?: DiskErrorCode): error is Disk
   return error instanceof DiskError && (code === undefined || error.code === code);
 }
 
+export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/')) || '/';
+
 /**
  * Makes deletions in the directory durable, whoever made them. If the directory itself is gone, its parent needs the
  * sync instead.
@@ -132,5 +134,5 @@ export async function replaceFile(disk: Disk, path: string, content: Uint8Array)
     await file.close();
   }
   await disk.rename(staging, path);
-  await disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/');
+  await disk.syncDirectory(parentOf(path));
 }

@@ -8,7 +8,7 @@
  */
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
-import { isDiskError, syncIfThere } from '../../../../lib/base/ports/disk.js';
+import { isDiskError, parentOf, syncIfThere } from '../../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../../lib/base/ports/environment.js';
 import type { ByteRange } from '../../../../lib/base/ports/segment-codec.js';
 import type { Reservations } from '../../../disk-space/disk-space.js';
@@ -165,15 +165,10 @@ export class CacheFiles {
       const { directory } = this.#options;
       this.#isSyncPlanned = false;
       await syncIfThere(disk, directory);
-      if (!this.#isClearingSynced) await disk.syncDirectory(this.#parent);
+      if (!this.#isClearingSynced) await disk.syncDirectory(parentOf(directory));
       this.#isClearingSynced = this.#isCleared;
       this.#unsynced.clear();
     });
-  }
-
-  get #parent(): string {
-    const { directory } = this.#options;
-    return directory.slice(0, directory.lastIndexOf('/'));
   }
 
   #change<Result>(work: () => Promise<Result>): Promise<Result | undefined> {
