@@ -30,7 +30,9 @@ export interface RefusalMeaning {
   readonly code: ObjectStoreErrorCode;
   /** Whether the same request may succeed when it is sent again. */
   readonly isTransient: boolean;
+  /** Whether the store asked the client to slow down. */
   readonly isThrottled?: true;
+  /** A hint for the operator, if the store's own message does not name the fix. */
   readonly advice?: string;
 }
 

@@ -1,16 +1,9 @@
 /** Maps the errors of S3 and of the network to the error codes of the object store port. */
-import type { ObjectStoreErrorCode } from './types.js';
+import type { RefusalMeaning } from './http-bucket.js';
 
-export interface S3ErrorMeaning {
-  readonly code: ObjectStoreErrorCode;
-  /** Whether the same request may succeed when it is sent again. */
-  readonly isTransient: boolean;
-  /** A hint for the operator, if the store's own message does not name the fix. */
-  readonly advice?: string;
+export interface S3ErrorMeaning extends RefusalMeaning {
   /** The credentials may have been replaced since they were read. */
   readonly isCredentialError?: true;
-  /** Whether the store asked the client to slow down. */
-  readonly isThrottled?: true;
 }
 
 const clockAdvice =

@@ -23,8 +23,6 @@ import { Semaphore } from '../../lib/async/semaphore.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { LogRate } from '../../lib/base/log-rate.js';
-import type { Environment } from '../../lib/base/ports/environment.js';
-import type { DiskSpace } from '../disk-space/disk-space.js';
 import { FileReconciler, type MissingSegment } from './file-reconciler.js';
 import { declareSegmentsLost } from './declare-lost.js';
 import { SealingMetrics } from './metrics.js';
@@ -35,14 +33,7 @@ import { Scrub } from './scrub.js';
 import { Sealer } from './sealer.js';
 import { Tiers } from './tiers.js';
 import type { SealedSegment } from '../streams/index.js';
-import type {
-  ExaminedSegment,
-  DeclareLostRequest,
-  ReplicaSealingParts,
-  SealedReplica,
-  SealingOptions,
-  SealingParts,
-} from './types.js';
+import type { ExaminedSegment, DeclareLostRequest, ReplicaSealingParts, SealedReplica, SealingParts } from './types.js';
 
 export type { RecoveredRange } from './rewriter.js';
 export { describeRange } from './segment-loader.js';
@@ -73,12 +64,7 @@ export interface SealingStatus extends TierBytes, ReindexStatus {
   readonly missing: readonly MissingSegment[];
 }
 
-export interface NodeSealingParts {
-  readonly environment: Environment;
-  readonly options: SealingOptions;
-  readonly featureLevel: () => number;
-  readonly space: DiskSpace;
-}
+export type NodeSealingParts = Pick<SealingParts, 'environment' | 'options' | 'featureLevel' | 'space'>;
 
 const fetchesMax = 4;
 const remoteReadsMax = 4;

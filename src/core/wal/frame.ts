@@ -38,6 +38,7 @@ import { asLsn, asReplicaId, asTerm, type Lsn, type ReplicaId, type Term } from 
 import type { Crc32 } from '../../lib/base/ports/environment.js';
 import { joinWords } from '../../lib/base/whole-numbers.js';
 import type { ConfState, EntryKind, HardState } from '../raft/types.js';
+import type { RecoveredPartition } from './types.js';
 
 export const frameHeaderBytes = 24;
 /** The fixed part of an entry's body, before its data. */
@@ -80,12 +81,7 @@ export function confStateBytes(confState: ConfState): number {
 }
 
 /** A partition's state, apart from its entries. */
-export interface PartitionState {
-  readonly replicaId: ReplicaId;
-  readonly hardState: HardState;
-  readonly trimPoint: Lsn;
-  readonly trimTerm: Term;
-  readonly confState: ConfState;
+export interface PartitionState extends RecoveredPartition {
   readonly lastLsn: Lsn;
   readonly lastTerm: Term;
 }

@@ -1,10 +1,7 @@
 /** The stored form of a partition's snapshot, and this package's input and output types. */
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
-import type { Compressor } from '../../../lib/base/ports/compressor.js';
-import type { Crc32, Sha256 } from '../../../lib/base/ports/environment.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
-import type { Random } from '../../../lib/base/ports/random.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import { mib } from '../../../lib/base/units.js';
 import type { ObjectStore } from '../../object-store/types.js';
@@ -165,16 +162,10 @@ export const defaultSnapshotSizes: SnapshotSizes = {
 export const defaultGraceMs = 6 * 60 * 60 * 1000;
 
 /** Dependencies shared by all parts of this package. */
-export interface SnapshotTools {
+export interface SnapshotTools extends Omit<Environment, 'disk' | 'metrics'> {
   readonly store: ObjectStore;
   /** The id is undefined until it has been read, and for a snapshot that is not stored. */
   readonly repositoryId?: string;
-  readonly clock: Clock;
-  readonly crc32: Crc32;
-  readonly sha256: Sha256;
-  readonly compressor: Compressor;
-  readonly random: Random;
-  readonly logger: Logger;
   readonly sizes: SnapshotSizes;
   /**
    * How long an unreferenced chunk is kept. It must be equal on all nodes that use the repository, because a writer

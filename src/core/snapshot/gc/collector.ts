@@ -71,10 +71,18 @@ import { unlessUnusable, type ArchivedObjects } from '../read/archived-objects.j
 import { onObject } from '../common/failures.js';
 import { hashOfChunkName, newestLsn } from '../format/names.js';
 import { NamedChunks, referencesOf, segmentOf, segmentsFolder } from './named-chunks.js';
-import { type Ages, type FoundManifest, recoverable, superseded, unreferenced, UselessSince } from './retention.js';
+import {
+  recoverable,
+  superseded,
+  unreferenced,
+  UselessSince,
+  type Ages,
+  type FoundManifest,
+  type RetentionRule,
+} from './retention.js';
 import { SegmentWindow } from './segment-window.js';
 import { SpareObjects } from './spare-objects.js';
-import type { ManifestEntry, SegmentPage } from '../common/types.js';
+import type { SegmentPage } from '../common/types.js';
 
 export type UnusedAges = Readonly<Record<'manifests' | 'confirmations' | 'chunks', Ages>>;
 
@@ -100,17 +108,11 @@ export class CollectionMemory {
   }
 }
 
-export interface CollectionOptions extends ObjectOptions {
-  /** The number of newest intact snapshots to keep; at least 1. */
-  readonly keep: number;
-  /** The number of hours of which the first intact snapshot is kept too. */
-  readonly keepHourly?: number;
+export interface CollectionOptions extends ObjectOptions, RetentionRule {
   /** A confirmed snapshot stays for this long after the next one was taken. Its grace period runs meanwhile. */
   readonly recoverableMs?: number;
   /** The repository's grace period is used instead if it is longer. */
   readonly graceMs: number;
-  /** Manifests to keep regardless of age: the archived one, and those that a replica may be fetching. */
-  readonly isPinned?: (manifest: ManifestEntry) => boolean;
   /** The name of the group's archived manifest. */
   readonly archived?: string;
   /** Scan without deleting. The observations count for later runs with the same memory. */

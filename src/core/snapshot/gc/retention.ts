@@ -17,7 +17,7 @@ export interface RetentionRule {
   readonly keep: number;
   /** The number of hours of which the first intact snapshot is kept too: the newest hours that have one. */
   readonly keepHourly?: number;
-  /** Manifests to keep regardless of age. */
+  /** Manifests to keep regardless of age: the archived one, and those that a replica may be fetching. */
   readonly isPinned?: (manifest: ManifestEntry) => boolean;
 }
 

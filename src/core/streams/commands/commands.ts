@@ -1,10 +1,10 @@
 /** The commands that a stream partition replicates. Every number is a safe non-negative integer. */
-import type { Codec } from '../../../lib/base/ports/compressor.js';
 import type { TopicSettings } from '../../../lib/base/topic-settings.js';
 import type { IndexEntry } from '../../../lib/base/state-machine.js';
 import type { TimeReset } from '../common/time-reset.js';
 import type { StreamValue } from '../format/index-values.js';
 import type { AppendId, ProducerPosition, SealedSegment, Sharding, StreamConfig } from '../common/types.js';
+import type { VerifiedBatch } from '../format/record-batch.js';
 
 export interface CreateStreamCommand {
   readonly type: 'create-stream';
@@ -86,22 +86,16 @@ export interface EmptyTopicCommand {
   readonly emptyMs: number;
 }
 
-export interface AppendCommand {
+/** The payload is the producer's bytes, untouched. */
+export interface AppendCommand extends VerifiedBatch {
   readonly type: 'append';
   readonly streamId: number;
-  readonly codec: Codec;
-  readonly recordCount: number;
-  readonly uncompressedBytes: number;
-  /** The CRC-32 of the uncompressed RecordSet. With the length, it distinguishes a duplicate from a conflict. */
-  readonly contentCrc: number;
   readonly producer: ProducerPosition | undefined;
   /** The leader's limit of producers in a stream. */
   readonly producersMax: number;
   readonly expectedNextSeq: number | undefined;
   readonly fencingToken: string | undefined;
   readonly expectedEpoch: number | undefined;
-  /** The producer's bytes, untouched. */
-  readonly payload: Uint8Array;
   /** Only an append with a producer can change a checkpoint. */
   readonly checkpoint?: VerifiedCheckpointChange | undefined;
   /** The leader sets this field only after apply has returned `maybe-sealed`. */

@@ -3,8 +3,7 @@ import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { LayoutReader, LayoutWriter, readLayout, textBytes } from '../../../lib/base/fixed-layout.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { topicSettingNames, withoutUnset, type TopicSettingName } from '../../../lib/base/topic-settings.js';
-import type { StreamFork } from '../common/fork.js';
-import type { LaterConfigFields, Sharding, StreamConfig, StreamRecovery } from '../common/types.js';
+import type { LaterConfigFields, Sharding, StreamConfig, StreamRecovery, StreamView } from '../common/types.js';
 
 const version = 1;
 /** The layout for a stream that was restored. */
@@ -203,27 +202,14 @@ export function decodeProducerBatchValue(bytes: Uint8Array): ProducerBatchValue 
  * but not on every append. So `nextSeq`, `bytesThrough` and `lastAppendMs` may be outdated. On load, the newest batch
  * index entry overrides them if it is newer.
  */
-export interface StreamValue {
-  readonly name: string;
-  readonly epoch: number;
-  readonly createdMs: number;
-  readonly config: StreamConfig;
-  readonly fencingToken: string;
+export interface StreamValue extends Omit<
+  StreamView,
+  'id' | 'firstSeq' | 'nextSeq' | 'storedBytes' | 'erasures' | 'timeResets'
+> {
   readonly firstSeq: number;
   readonly nextSeq: number;
   /** The stored bytes of all batches below `firstSeq`. */
   readonly bytesBefore: number;
-  readonly bytesThrough: number;
-  readonly lastAppendMs: number;
-  readonly producerCount: number;
-  readonly forks: readonly StreamFork[];
-  readonly sharding?: Sharding | undefined;
-  readonly isAutomatic?: true | undefined;
-  readonly isClosed?: true | undefined;
-  readonly isKeyed?: true | undefined;
-  readonly recovery?: StreamRecovery | undefined;
-  readonly topicUid?: number | undefined;
-  readonly askedShards?: number | undefined;
 }
 
 /** The first version of the layout that stores each setting. */

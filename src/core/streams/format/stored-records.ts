@@ -19,21 +19,17 @@ import { Codec, CompressionError, isCodec, type Compressor } from '../../../lib/
 import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { LayoutReader, LayoutWriter } from '../../../lib/base/fixed-layout.js';
 import type { ProducerPosition } from '../common/types.js';
+import type { VerifiedBatch } from './record-batch.js';
 
 const version = 1;
 const headerBytes = 56;
 const withProducer = 1;
 
-export interface StoredRecords {
-  readonly codec: Codec;
-  readonly recordCount: number;
-  readonly uncompressedBytes: number;
-  readonly contentCrc: number;
+export interface StoredRecords extends VerifiedBatch {
   readonly streamId: number;
   readonly firstSeq: number;
   readonly appendTimeMs: number;
   readonly producer: ProducerPosition | undefined;
-  readonly payload: Uint8Array;
 }
 
 /** Returns the size of the whole value, without the producer id. */

@@ -1,16 +1,10 @@
 /** Removes what a terminal does not show. The search index is built from the result, so any change needs a new index version. */
-import { endOfControlSequence } from './escapes.js';
+import { endOfControlSequence, type Text } from './escapes.js';
 
 export const escapeByte = 0x1b;
 
 /** A sequence is a control sequence, the reset that `tput sgr0` prints before one, or an end of a link. */
 export const colorStarts: readonly string[] = ['\u001b[', '\u001b(B', '\u001b]8'];
-
-interface Text {
-  readonly bytes: Buffer;
-  readonly start: number;
-  readonly end: number;
-}
 
 /**
  * Returns undefined if the text has no sequence.

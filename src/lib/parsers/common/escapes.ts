@@ -1,7 +1,7 @@
 /** Decodes escapes in text. The search index is built from the result, so any change needs a new index version. */
 
 /** The text in `bytes[start, end)`. */
-interface Text {
+export interface Text {
   readonly bytes: Buffer;
   readonly start: number;
   readonly end: number;
