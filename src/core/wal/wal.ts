@@ -21,7 +21,7 @@ import { OpenSegments, type WalSegment } from './segment.js';
 import { encodeFooter, headerBlockBytes } from './segment-format.js';
 import { PositionMemory } from './segment-index.js';
 import { SegmentSupply } from './segment-supply.js';
-import type { PartitionLog, WalPurge, WalStats, WriteAheadLog } from './types.js';
+import type { PartitionLog, WalPurge, WalStats } from './types.js';
 
 /**
  * The write-ahead log that all partitions of a node share. Invariants:
@@ -33,7 +33,11 @@ import type { PartitionLog, WalPurge, WalStats, WriteAheadLog } from './types.js
  * - After a failed write or sync, nothing more is accepted, written or reported durable (safety rule "A failed write is
  *   not retried in place").
  */
-export class Wal implements WriteAheadLog {
+export class Wal {
+  /**
+   * Resolves when the WAL has failed permanently: the node must stop (safety rule
+   * "A failed write is not retried in place").
+   */
   readonly failed: Promise<Error>;
   private readonly environment: Environment;
   private readonly options: WalOptions;
@@ -151,6 +155,7 @@ export class Wal implements WriteAheadLog {
     }
   }
 
+  /** Returns the log of a partition that was recovered at startup or created since. */
   partition(id: PartitionId): PartitionLog | undefined {
     const partition = this.partitions.get(id);
     return partition !== undefined && this.changing.has(partition) ? undefined : partition;
@@ -174,6 +179,7 @@ export class Wal implements WriteAheadLog {
     return partition;
   }
 
+  /** Removes a partition, so that its frames no longer keep segments from being dropped. Resolves when that is durable. */
   async removePartition(id: PartitionId): Promise<void> {
     const partition = this.partitions.get(id);
     if (partition === undefined) return;
@@ -204,16 +210,23 @@ export class Wal implements WriteAheadLog {
     };
   }
 
+  /** The partitions that still need a segment before the newest one. */
   get oldSegmentHolders(): PartitionId[] {
     const newest = this.segments.at(-1)?.sequence ?? 0;
     const holders = this.oldestHolders().filter(({ segment }) => segment.sequence < newest);
     return holders.map(({ partitionId }) => partitionId);
   }
 
+  /**
+   * The state is 'low' while the disk is too full for another segment. Appends should then be rejected with DISK_FULL.
+   * Writes that were already accepted still fit, and there is space for many votes and configuration changes. It
+   * returns to 'ok' by itself when space is freed or a segment is dropped.
+   */
   get space(): 'ok' | 'low' {
     return this.supply.space;
   }
 
+  /** The bytes that can still be written: the rest of the last segment while `space` is low, and otherwise Infinity. */
   get writableBytes(): number {
     const { freeBytes, pendingBytes } = this.groupCommit;
     return this.space === 'low' ? freeBytes - pendingBytes : Number.POSITIVE_INFINITY;
@@ -223,10 +236,12 @@ export class Wal implements WriteAheadLog {
     return this.options.segmentBytes;
   }
 
+  /** Deletes the segment files that are kept for reuse, in the background. */
   deleteSpares(): void {
     this.supply.deleteSpares();
   }
 
+  /** This is false while `space` is low or pending bytes are at their limit. New proposals should then be rejected. */
   get canAccept(): boolean {
     const { freeBytes, pendingBytes } = this.groupCommit;
     if (this.failure !== undefined || this.stopping !== undefined || this.space === 'low') return false;
@@ -234,27 +249,36 @@ export class Wal implements WriteAheadLog {
     return fits && pendingBytes < this.options.maxPendingBytes;
   }
 
+  /** The bytes submitted and not yet durable, over all partitions. */
   get pendingBytes(): number {
     return this.groupCommit.pendingBytes;
   }
 
+  /** The bytes of the entries in memory, including those that are not durable yet. */
   get cacheBytes(): number {
     return this.cache.bytes;
   }
 
+  /**
+   * The age of the disk write, including its sync, that commit groups are waiting for; 0 when there is none. Time spent
+   * waiting for disk space does not count; see `space`.
+   */
   get writeAgeMs(): number {
     return Math.max(this.groupCommit.writeAgeMs, this.space === 'low' ? 0 : this.supply.stepAgeMs);
   }
 
+  /** Returns how long the last sync took, or undefined if there was none since the previous call. */
   takeSyncMs(): number | undefined {
     return this.groupCommit.takeSyncMs();
   }
 
+  /** Marks all files as old. They are deleted or overwritten with zeros when no partition needs them. A restart forgets this. */
   beginPurge(): void {
     // The next segment may be a recycled file, with old entries beyond its end.
     this.supply.markOld((this.segments.at(-1)?.sequence ?? 0) + 1);
   }
 
+  /** Takes the next step of the purge. Call it until the result has `isDone`. */
   continuePurge(): WalPurge {
     const holders = new Map<PartitionId, Lsn>();
     if (this.failure !== undefined || this.stopping !== undefined) return { isDone: false, holders };
@@ -275,6 +299,7 @@ export class Wal implements WriteAheadLog {
     return { isDone: (this.segments[0]?.sequence ?? 0) > oldThrough && !this.supply.hasOldFiles, holders };
   }
 
+  /** Writes and syncs pending operations, then closes. Operations that are waiting for disk space are abandoned. */
   stop(): Promise<void> {
     this.stopping ??= this.runStop();
     return this.stopping;

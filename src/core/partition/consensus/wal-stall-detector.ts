@@ -1,10 +1,10 @@
 /** Checks once per tick whether the WAL's disk hangs or is full. */
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { StorageFault } from '../../raft/types.js';
-import type { WriteAheadLog } from '../../wal/index.js';
+import type { Wal } from '../../wal/index.js';
 
 export interface WalStallDetectorParts {
-  readonly wal: Pick<WriteAheadLog, 'writeAgeMs'>;
+  readonly wal: Pick<Wal, 'writeAgeMs'>;
   /** A WAL write that takes longer counts as a hang. The limit grows if the disk proves to be only slow. */
   readonly hangMs: number;
   readonly isFull: () => boolean;

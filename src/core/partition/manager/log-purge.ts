@@ -7,14 +7,14 @@ import type { Disk } from '../../../lib/base/ports/disk.js';
 import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { FlushScheduler } from '../../state-store/index.js';
-import type { WriteAheadLog } from '../../wal/index.js';
+import type { Wal } from '../../wal/index.js';
 import { trimObstacle } from '../repository/archive-purge.js';
 import { holdsText } from '../common/trim-holds.js';
 import type { Replica } from '../replica/replica.js';
 import { SetAsideFiles } from './set-aside-files.js';
 
 export interface LogPurgeParts<Result, Machine extends StateMachine<Result>> {
-  readonly wal: WriteAheadLog;
+  readonly wal: Wal;
   readonly disk: Disk;
   /** The data directory. */
   readonly directory: string;

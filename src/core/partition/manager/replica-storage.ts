@@ -5,7 +5,7 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { PartitionLog, WriteAheadLog } from '../../wal/index.js';
+import type { PartitionLog, Wal } from '../../wal/index.js';
 import {
   finishInstallation,
   holdsState,
@@ -30,13 +30,13 @@ export class ReplicaStorage {
   readonly trimmedTerms: TrimmedTerms;
   readonly #removed: RemovedReplicas;
   readonly #environment: Environment;
-  readonly #wal: WriteAheadLog;
+  readonly #wal: Wal;
   /** The diverged replicas that a start could not remove. They are open and fenced until they are removed again. */
   readonly #postponed = new Set<PartitionId>();
 
   private constructor(
     environment: Environment,
-    wal: WriteAheadLog,
+    wal: Wal,
     directory: string,
     records: { readonly removed: RemovedReplicas } & Pick<ReplicaStorage, 'fenced' | 'diverged' | 'trimmedTerms'>,
   ) {
@@ -53,7 +53,7 @@ export class ReplicaStorage {
   static async load(
     environment: Environment,
     options: DivergedStatesOptions,
-    wal: WriteAheadLog,
+    wal: Wal,
     directory: string,
   ): Promise<ReplicaStorage> {
     const diverged = new DivergedStates(environment, options, directory);

@@ -3,7 +3,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { DiskSpace } from '../../disk-space/disk-space.js';
 import type { RaftEntry, StorageFault } from '../../raft/types.js';
-import type { WriteAheadLog } from '../../wal/index.js';
+import type { Wal } from '../../wal/index.js';
 import { WalStallDetector } from '../consensus/wal-stall-detector.js';
 
 /** An upper bound of the bytes that the WAL adds to an entry. */
@@ -13,7 +13,7 @@ export class WalHealth {
   readonly space: DiskSpace;
   /** The node sets this callback, which runs at the first tick after `isOutOfSpace` has changed. */
   onSpaceChanged: (() => void) | undefined;
-  readonly #wal: WriteAheadLog;
+  readonly #wal: Wal;
   readonly #stalls: WalStallDetector;
   #wasOutOfSpace = false;
   /** The size of the entries accepted since the last tick, which may not have reached the WAL yet. */
@@ -22,7 +22,7 @@ export class WalHealth {
   #isOutgrown = false;
 
   /** @param hangMs a write that takes longer counts as hanging */
-  constructor(wal: WriteAheadLog, space: DiskSpace, hangMs: number, logger: Logger) {
+  constructor(wal: Wal, space: DiskSpace, hangMs: number, logger: Logger) {
     this.#wal = wal;
     this.space = space;
     this.#stalls = new WalStallDetector({ wal, hangMs, isFull: () => this.#isFull, logger });
@@ -66,7 +66,7 @@ export class WalHealth {
     return this.#isOutgrown || writableBytes < segmentBytes / 4;
   }
 
-  /** See {@link WriteAheadLog.takeSyncMs}. */
+  /** See {@link Wal.takeSyncMs}. */
   takeSyncMs(): number | undefined {
     return this.#wal.takeSyncMs();
   }

@@ -5,7 +5,7 @@
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { FlushScheduler } from '../../state-store/index.js';
-import type { WriteAheadLog } from '../../wal/index.js';
+import type { Wal } from '../../wal/index.js';
 import { isHeldByPersistence } from '../archive/trim.js';
 import type { Replica } from '../replica/replica.js';
 import type { ReplicaScheduler } from './replica-scheduler.js';
@@ -15,7 +15,7 @@ import type { WalHealth } from './wal-health.js';
 const littleUsedShare = 4;
 
 export interface WalReclaimerParts<Result, Machine extends StateMachine<Result>> {
-  readonly wal: WriteAheadLog;
+  readonly wal: Wal;
   readonly walHealth: WalHealth;
   readonly targetBytes: number;
   readonly replicas: ReadonlyMap<PartitionId, Replica<Result, Machine>>;

@@ -3,7 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { defaultReplicaOptions } from '../../../../src/core/partition/index.js';
 import type { RaftMessage } from '../../../../src/core/raft/types.js';
 import { defaultStateStoreSizes } from '../../../../src/core/state-store/index.js';
-import type { WriteAheadLog } from '../../../../src/core/wal/types.js';
+import type { Wal } from '../../../../src/core/wal/wal.js';
 import { partitionId, singleNode, TestGroup, type NodeOptions, type TestNode } from '../support/nodes.js';
 
 /** Ten ticks of 50 ms. */
@@ -31,7 +31,7 @@ async function fill(group: TestGroup, node: TestNode): Promise<void> {
 
 /** Its WAL reports at once that it has no room, while its state store can still write. Answers what ends that. */
 function useUpWal(node: TestNode): () => void {
-  const wal = node.running.walMemory as WriteAheadLog;
+  const wal = node.running.walMemory as Wal;
   const spies = [
     vi.spyOn(wal, 'space', 'get').mockReturnValue('low'),
     vi.spyOn(wal, 'writableBytes', 'get').mockReturnValue(0),

@@ -3,10 +3,11 @@
  * must be the state after some prefix of it that holds every operation reported durable, where the operation after the
  * prefix may be there in part: its hard state and some of its entries.
  */
+import type { Wal } from '../../../../src/core/wal/wal.js';
 import type { Lsn, PartitionId, ReplicaId, Term } from '../../../../src/lib/base/ids.js';
 import { asLsn } from '../../../../src/lib/base/ids.js';
 import type { ConfState, RaftEntry, HardState } from '../../../../src/core/raft/types.js';
-import type { PartitionLog, WriteAheadLog } from '../../../../src/core/wal/types.js';
+import type { PartitionLog } from '../../../../src/core/wal/types.js';
 import { hardState, readAll } from './simulated.js';
 
 export interface ModelPartition {
@@ -109,7 +110,7 @@ export interface Observed {
   readonly entries: ReadonlyMap<number, RaftEntry>;
 }
 
-export async function observe(wal: WriteAheadLog): Promise<Map<PartitionId, Observed>> {
+export async function observe(wal: Wal): Promise<Map<PartitionId, Observed>> {
   const observed = new Map<PartitionId, Observed>();
   for (const id of wal.partitionIds) {
     const log = wal.partition(id);
