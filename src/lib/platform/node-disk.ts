@@ -204,7 +204,7 @@ class NodeDiskFile implements DiskFile {
     const written = await writeBlocks(descriptor, blocks, position).catch((error: unknown) => {
       throw toDiskError(error, this.path, 'write');
     });
-    await this.writeCached(dropFront(blocks, written), position + written);
+    await this.writeCached(slice(blocks, written), position + written);
   }
 
   private async second(descriptor: SecondDescriptor): Promise<number | undefined> {
@@ -239,7 +239,7 @@ class NodeDiskFile implements DiskFile {
         if (error) reject(toDiskError(error, this.path, 'write'));
         else if (count === length) resolve();
         // After a short write, the next attempt either continues or gets the error.
-        else resolve(this.writeTo(descriptor, dropFront(buffers, count), position + count));
+        else resolve(this.writeTo(descriptor, slice(buffers, count), position + count));
       };
       const only = buffers.length === 1 ? buffers[0] : undefined;
       if (only !== undefined) fs.write(descriptor, only, 0, length, position, done);
@@ -311,7 +311,7 @@ class NodeDiskFile implements DiskFile {
 }
 
 /** Returns the bytes [from, to) of the concatenated buffers. */
-function slice(buffers: readonly Uint8Array[], from: number, to: number): Uint8Array[] {
+function slice(buffers: readonly Uint8Array[], from: number, to = Infinity): Uint8Array[] {
   const parts: Uint8Array[] = [];
   let start = 0;
   for (const buffer of buffers) {
@@ -320,19 +320,6 @@ function slice(buffers: readonly Uint8Array[], from: number, to: number): Uint8A
     start += buffer.length;
   }
   return parts;
-}
-
-function dropFront(buffers: readonly Uint8Array[], count: number): Uint8Array[] {
-  const rest: Uint8Array[] = [];
-  let skip = count;
-  for (const buffer of buffers) {
-    if (skip >= buffer.length) skip -= buffer.length;
-    else {
-      rest.push(buffer.subarray(skip));
-      skip = 0;
-    }
-  }
-  return rest;
 }
 
 /**

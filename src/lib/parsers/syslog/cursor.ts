@@ -1,4 +1,5 @@
 /** Reads a message with sticky patterns. The text is Latin-1, so that an index is an offset of bytes; `\s` would match bytes of UTF-8 in it. */
+import { decoded } from '../event-time/stamps.js';
 export class TextCursor {
   at: number;
   readonly text: string;
@@ -28,9 +29,6 @@ export class TextCursor {
     return true;
   }
 }
-
-export const decoded = (latin1: string): string =>
-  /[\x80-\xff]/.test(latin1) ? Buffer.from(latin1, 'latin1').toString() : latin1;
 
 export const headerFieldOf = (field: string | undefined): string | undefined =>
   field === undefined || field === '-' || field === '' ? undefined : decoded(field);

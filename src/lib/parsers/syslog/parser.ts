@@ -1,6 +1,7 @@
 /** Parses syslog messages of RFC 5424 and RFC 3164, with the deviations of common senders. */
 import { zoneOffsetsMs } from '../../base/calendar-time.js';
-import { TextCursor, decoded, headerFieldOf } from './cursor.js';
+import { decoded } from '../event-time/stamps.js';
+import { TextCursor, headerFieldOf } from './cursor.js';
 import { findOrigin } from './devices.js';
 import { readSyslogTime, type SyslogContext } from './time.js';
 
