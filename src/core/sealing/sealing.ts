@@ -315,19 +315,10 @@ class ReplicaSealing {
     if (status !== undefined) {
       this.#sealer.backlog.countAppends();
       this.#parts.metrics.report({
-        segments: status.segments,
-        fileBytes: status.fileBytes,
-        localBytes: status.localBytes,
-        remoteBytes: status.remoteBytes,
-        returningBytes: status.returningBytes,
-        outdatedLocalBytes: status.outdatedLocalBytes,
-        outdatedRemoteBytes: status.outdatedRemoteBytes,
-        backlogBytes: status.backlogBytes,
-        growthBytes: status.growthBytes,
-        slowsAppends: status.slowsAppends,
         missingFiles: status.missing.length,
         lostFiles: status.lost.length,
         isFailing: status.problem !== '',
+        ...status,
       });
     }
     return Promise.resolve();

@@ -36,6 +36,7 @@ export function nextMove(state: ClusterState, liveness: Liveness, rules: Placeme
   const metadata = nextMetadataMove(state, liveness, rules.strictZones);
   if (metadata !== undefined) return metadata;
   const planner = new Planner(state, liveness, rules.strictZones === true);
+  /** Returns the first move that `find` yields, trying the partitions in id order. */
   const firstMove = (find: (partition: PartitionView) => Move | undefined): Move | undefined =>
     firstDefined(planner.partitions, find);
   const moving = planner.partitions.filter((partition) => planner.isMoving(partition)).length;

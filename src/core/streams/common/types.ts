@@ -262,7 +262,7 @@ export interface PageOptions {
   readonly limit?: number | undefined;
   /** The size of the encoded slices, from 1 KiB to 64 MiB, by default 3 MiB. One record is always taken, however large. */
   readonly maxBytes?: number | undefined;
-  /** The codecs that the client accepts. Batches in other codecs are sent uncompressed. */
+  /** The codecs that the client accepts. Batches in other codecs are sent uncompressed. Unknown codecs do no harm. */
   readonly acceptCodecs?: readonly number[] | undefined;
   /** Batches that need no conversion are sent whole, without parsing. One is always taken, however large. */
   readonly wholeBatches?: boolean | undefined;

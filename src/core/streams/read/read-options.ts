@@ -10,11 +10,6 @@ export function pageBytes(maxBytes: number | undefined): number {
   return inRange('max_bytes', maxBytes ?? readLimits.bytesDefault, readLimits.bytesMin, readLimits.bytesMax);
 }
 
-/** Unknown codecs in the list do no harm. */
-export function acceptedCodecs(codecs: readonly number[] | undefined): readonly number[] {
-  return codecs ?? [];
-}
-
 /** @throws LogboomError INVALID_ARGUMENT */
 export function inRange(field: string, value: number, min: number, max: number): number {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value;

@@ -9,7 +9,7 @@ import { goneError, loadBatches } from './batch-loader.js';
 import { unreadableSegmentOf } from './batch-source.js';
 import { readContext } from './context.js';
 import { beyondEnd, decodePageToken, encodePageToken, requireReadable, trimmed } from './page-token.js';
-import { acceptedCodecs, inRange, pageBytes, pageLimit } from './read-options.js';
+import { inRange, pageBytes, pageLimit } from './read-options.js';
 import { RemoteNeeded } from './remote-gates.js';
 import { sliceBytes, SliceCutter } from './slice-cutter.js';
 import { hasLostPrevious, stampAfter, stampAtEnd, wentBack } from './stamp.js';
@@ -113,7 +113,7 @@ export class PageReader {
     )
       throw wentBack(stream, position.seq);
     requireReadable(position, stream, options.mayLag);
-    const cutter = new SliceCutter(this.#compressor, acceptedCodecs(options.acceptCodecs));
+    const cutter = new SliceCutter(this.#compressor, options.acceptCodecs ?? []);
     const page = new PageInProgress(stream, position, limit, bytesMax);
     try {
       await this.#fillUpToDamage(page, reader, cutter, options);
@@ -148,7 +148,7 @@ export class PageReader {
     requireEpoch(stream, request.expectedEpoch);
     if (request.seq < stream.firstSeq) throw trimmed(request.seq, stream);
     if (request.seq >= stream.nextSeq) throw beyondEnd(request.seq, stream);
-    const cutter = new SliceCutter(this.#compressor, acceptedCodecs(request.acceptCodecs));
+    const cutter = new SliceCutter(this.#compressor, request.acceptCodecs ?? []);
     try {
       return await readContext({ reader, stream, cutter }, request);
     } catch (error) {
@@ -187,7 +187,7 @@ export class PageReader {
   /** Takes batches until the page is full or the stream is read. */
   async #fill(page: PageInProgress, reader: HistoryReader, cutter: SliceCutter, options: PageOptions): Promise<void> {
     const cursor = page.cursor(reader);
-    const acceptsAll = acceptedCodecs(options.acceptCodecs).includes(Codec.zstd);
+    const acceptsAll = options.acceptCodecs?.includes(Codec.zstd) === true;
     while (page.recordsLeft > 0 && page.bytesLeft > 0 && !page.isAtStop) {
       const refs = await cursor.take(
         page.recordsLeft,

@@ -1,5 +1,6 @@
 /** Reads a message with sticky patterns. The text is Latin-1, so that an index is an offset of bytes; `\s` would match bytes of UTF-8 in it. */
 import { decoded } from '../event-time/stamps.js';
+
 export class TextCursor {
   at: number;
   readonly text: string;
