@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Option } from 'commander';
+import { shapeOf } from '../../src/lib/patterns/mask.js';
 import { Miner } from '../../src/lib/patterns/miner.js';
 import { benchCommand, decimalArgument, type CommonFlags } from '../support/flags.js';
 import { groupingAccuracy } from './accuracy.js';
@@ -34,8 +35,9 @@ function measure(directory: string, name: string): { accuracy: number; row: obje
   const rounds = Math.ceil(timedLines / lines.length);
   const before = process.cpuUsage();
   const miner = new Miner();
-  const shapes = lines.map((line) => miner.add(line));
-  for (let round = 1; round < rounds; round += 1) for (const line of lines) miner.add(line);
+  const shapes = lines.map((line) => miner.addShape(shapeOf(line, 0, line.length)));
+  for (let round = 1; round < rounds; round += 1)
+    for (const line of lines) miner.addShape(shapeOf(line, 0, line.length));
   const { patterns, patternOfShape } = miner.finish();
   const { user, system } = process.cpuUsage(before);
 

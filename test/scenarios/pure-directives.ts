@@ -1,18 +1,13 @@
 /** The directives of `quorum` and `confchange` files: pure functions, exact output. */
 import { asLsn, asReplicaId, type ReplicaId } from '../../src/lib/base/ids.js';
-import {
-  ConfChangeError,
-  enterJointConf,
-  emptyConfState,
-  leaveJointConf,
-  simpleConf,
-} from '../../src/core/raft/conf-change.js';
+import { ConfChangeError, enterJointConf, leaveJointConf, simpleConf } from '../../src/core/raft/conf-change.js';
 import type { ReplicaProgress } from '../../src/core/raft/progress.js';
 import { jointReached, jointVote, majorityReached, majorityVote } from '../../src/core/raft/quorum.js';
 import { ProgressTracker } from '../../src/core/raft/tracker.js';
 import type { ConfState } from '../../src/core/raft/index.js';
 import { valueOf, valuesOf, type Directive } from './datadriven.js';
 import { stepsOf } from './group.js';
+import { emptyConfState } from './scenario-log.js';
 import { configText, progressText } from './text.js';
 
 const voteNames = { won: 'VoteWon', lost: 'VoteLost', pending: 'VotePending' };

@@ -1,5 +1,13 @@
 import { asLsn, asTerm, type Lsn, type Term } from '../../src/lib/base/ids.js';
-import { emptyConfState, type RaftEntry, type LogReader, type LogStart } from '../../src/core/raft/index.js';
+import type { ConfState, LogReader, LogStart, RaftEntry } from '../../src/core/raft/index.js';
+
+export const emptyConfState: ConfState = {
+  voters: [],
+  votersOutgoing: [],
+  learners: [],
+  learnersNext: [],
+  autoLeave: false,
+};
 
 /** A log in memory. A node keeps two: what was handed over, and what is "on disk". */
 export class ScenarioLog implements LogReader {

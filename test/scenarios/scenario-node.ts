@@ -2,7 +2,6 @@ import { asLsn, asTerm, noReplica, type Lsn, type ReplicaId } from '../../src/li
 import type { Random } from '../../src/lib/base/ports/random.js';
 import {
   decodeConfChange,
-  emptyConfState,
   EntryKind,
   RaftCore,
   type RaftEntry,
@@ -13,7 +12,7 @@ import {
   type RaftOptions,
   type RaftOutput,
 } from '../../src/core/raft/index.js';
-import { ScenarioLog } from './scenario-log.js';
+import { emptyConfState, ScenarioLog } from './scenario-log.js';
 import { entriesText, entryText, hardStateText, messageText, roleNames, snapshotText } from './text.js';
 
 export interface NodeConfig {

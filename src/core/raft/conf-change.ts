@@ -9,14 +9,6 @@ export class ConfChangeError extends Error {
   override readonly name = 'ConfChangeError';
 }
 
-export const emptyConfState: ConfState = {
-  voters: [],
-  votersOutgoing: [],
-  learners: [],
-  learnersNext: [],
-  autoLeave: false,
-};
-
 const noContext = new Uint8Array(0);
 export const leaveJoint: ConfChange = { transition: 'auto', steps: [], context: noContext };
 

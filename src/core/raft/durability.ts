@@ -27,11 +27,6 @@ export class Durability {
   #lastSync: DurabilityToken = 0;
   #outstanding: PendingWrite[] = [];
 
-  /** The highest token that was reported durable. */
-  get durableToken(): DurabilityToken {
-    return this.#durable;
-  }
-
   /** The token of the last write that needs a sync, or 0 before the first. */
   get lastSyncToken(): DurabilityToken {
     return this.#lastSync;

@@ -1,7 +1,6 @@
 /** The consensus core's public API, for its host. */
 export {
   decodeConfChange,
-  emptyConfState,
   encodeConfChange,
   isJoint,
   isVoter,

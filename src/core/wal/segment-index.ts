@@ -242,10 +242,6 @@ export class PositionMemory {
     this.maxBytes = maxBytes;
   }
 
-  get bytes(): number {
-    return this.usedBytes;
-  }
-
   /** Marks the section's in-memory positions as just used, and evicts others if over the limit. */
   touch(section: SegmentSection): void {
     if (section.storedAt === undefined) return;

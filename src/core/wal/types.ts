@@ -74,8 +74,6 @@ export interface WalStats {
   readonly bytes: number;
   /** The partition whose entries hold the oldest segment: it should flush (and later snapshot) first. */
   readonly oldestSegmentHeldBy: PartitionId | undefined;
-  /** Bytes of segments that could be dropped if that partition persisted everything. */
-  readonly reclaimableBytes: number;
 }
 
 export interface WalPurge {

@@ -197,17 +197,7 @@ export class Wal {
 
   get stats(): WalStats {
     const bytes = this.segments.reduce((sum, segment) => sum + segment.sizeBytes, 0);
-    const [holder, next] = this.oldestHolders();
-    const newest = this.segments.at(-1)?.sequence ?? 0;
-    const holds = holder !== undefined && holder.segment.sequence < newest;
-    const until = next?.segment.sequence ?? newest;
-    const reclaimable = holds ? this.segments.filter(({ sequence }) => sequence < until) : [];
-    return {
-      segments: this.segments.length,
-      bytes,
-      oldestSegmentHeldBy: holds ? holder.partitionId : undefined,
-      reclaimableBytes: reclaimable.reduce((sum, segment) => sum + segment.sizeBytes, 0),
-    };
+    return { segments: this.segments.length, bytes, oldestSegmentHeldBy: this.oldSegmentHolders[0] };
   }
 
   /** The partitions that still need a segment before the newest one. */

@@ -3,7 +3,7 @@
  * order of the lines does not matter while their shapes fit into memory.
  */
 import { groupWordings } from './grouping.js';
-import { mark, shapeOf } from './mask.js';
+import { mark } from './mask.js';
 import { patternOf, templateOf } from './template.js';
 import { wordingOf } from './words.js';
 
@@ -28,12 +28,7 @@ export class Miner {
   /** This is set once the limit on exact shapes is reached. */
   #knownWords: ReadonlySet<string> | undefined;
 
-  /** Returns the number of the line's shape, counted from 0. */
-  add(bytes: Uint8Array, start = 0, end = bytes.length): number {
-    return this.addShape(shapeOf(bytes, start, end));
-  }
-
-  /** Works like `add`, for a line that is already masked. */
+  /** Returns the number of a masked line's shape, counted from 0. */
   addShape(shape: string): number {
     const known = this.#numbers.get(shape);
     if (known !== undefined) return known;

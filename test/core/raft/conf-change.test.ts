@@ -5,7 +5,6 @@ import {
   changeConf,
   ConfChangeError,
   decodeConfChange,
-  emptyConfState,
   encodeConfChange,
   isJoint,
   leaveJoint,
@@ -13,6 +12,7 @@ import {
 } from '../../../src/core/raft/conf-change.js';
 import { RaftDecodeError, type ConfChange, type ConfState } from '../../../src/core/raft/index.js';
 import { jointVote } from '../../../src/core/raft/quorum.js';
+import { emptyConfState } from '../../scenarios/scenario-log.js';
 
 const step = fc.record({
   type: fc.constantFrom('add-voter', 'add-learner', 'remove', 'update'),

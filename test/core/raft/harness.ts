@@ -1,6 +1,5 @@
 import { asLsn, asReplicaId, asTerm, noReplica, type ReplicaId } from '../../../src/lib/base/ids.js';
 import {
-  emptyConfState,
   RaftCore,
   type ConfState,
   type RaftMessage,
@@ -8,7 +7,7 @@ import {
   type RaftOutput,
 } from '../../../src/core/raft/index.js';
 import { scenarioRandom } from '../../scenarios/replay.js';
-import { ScenarioLog } from '../../scenarios/scenario-log.js';
+import { emptyConfState, ScenarioLog } from '../../scenarios/scenario-log.js';
 
 export const bytes = (length: number, fill = 1): Uint8Array => new Uint8Array(length).fill(fill);
 export const ids = (...numbers: number[]): ReplicaId[] => numbers.map(asReplicaId);

@@ -3,7 +3,6 @@ import { nextInteger, type Random } from '../../../src/lib/base/ports/random.js'
 import {
   decodeConfChange,
   decodeMessage,
-  emptyConfState,
   encodeMessage,
   EntryKind,
   isJoint,
@@ -19,7 +18,7 @@ import {
   type Persist,
   type RaftOutput,
 } from '../../../src/core/raft/index.js';
-import { ScenarioLog } from '../../scenarios/scenario-log.js';
+import { emptyConfState, ScenarioLog } from '../../scenarios/scenario-log.js';
 import { SoupChecker, SoupViolation, type CheckedReplica } from './soup-checker.js';
 
 export interface SoupOptions {

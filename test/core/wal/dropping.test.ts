@@ -101,12 +101,11 @@ describe('a segment goes only when no partition needs it', () => {
         segments: 6,
         bytes: 6 * options.segmentBytes,
         oldestSegmentHeldBy: 2,
-        reclaimableBytes: 5 * options.segmentBytes,
       });
       b.setPersistedLsn(lsn(1));
       b.setTrimPoint(lsn(1), confState(2));
       await sleep(sim.clock, 500);
-      expect(wal.stats).toMatchObject({ segments: 1, oldestSegmentHeldBy: undefined, reclaimableBytes: 0 });
+      expect(wal.stats).toMatchObject({ segments: 1, oldestSegmentHeldBy: undefined });
       // What was said of it in dropped segments only is in the one that is left.
       await wal.stop();
       const again = await openTwo(sim);

@@ -201,7 +201,6 @@ describe('a full disk', () => {
       const { wal, log } = await openWithOne(sim, { ...smallOptions, spareSegments: 0 });
       await fill(wal, log);
       expect(wal.stats.oldestSegmentHeldBy).toBe(one);
-      expect(wal.stats.reclaimableBytes).toBe(2 * segmentBytes);
       log.setPersistedLsn(log.lastLsn);
       log.setTrimPoint(log.lastLsn, confState(1));
       await sleep(sim.clock, 200);

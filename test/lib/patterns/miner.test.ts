@@ -1,16 +1,19 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { groupingAccuracy } from '../../../bench/patterns/accuracy.js';
+import { shapeOf } from '../../../src/lib/patterns/mask.js';
 import { Miner } from '../../../src/lib/patterns/miner.js';
 import { OrderedMiner } from '../../../src/lib/patterns/ordered-miner.js';
 import { inLokiMode } from '../../../src/services/query/common/modes.js';
 import { compilePatternFilter } from '../../../src/services/query/pipeline/pattern.js';
 import { rounds } from '../../support/rounds.js';
 
+const masked = (line: Buffer): string => shapeOf(line, 0, line.length);
+
 /** The pattern of each line. */
 function mine(lines: readonly (string | Buffer)[], needsByte = false): string[] {
   const miner = new Miner();
-  const shapes = lines.map((line) => miner.add(Buffer.from(line)));
+  const shapes = lines.map((line) => miner.addShape(masked(Buffer.from(line))));
   const { patterns, patternOfShape } = miner.finish(needsByte);
   return shapes.map((shape) => patterns[patternOfShape[shape]!]!);
 }
@@ -162,12 +165,12 @@ test('the order of the lines does not matter', () => {
 
 test('random text takes bounded memory, and what recurs among it keeps its pattern', () => {
   const miner = new Miner();
-  const usual = miner.add(Buffer.from('order 1 was shipped'));
+  const usual = miner.addShape(masked(Buffer.from('order 1 was shipped')));
   let highest = 0;
   for (let line = 0; line < 50_000; line += 1)
-    highest = Math.max(highest, miner.add(Buffer.from(`${wordOf(line)} ${wordOf(line + 1e6)}`)));
+    highest = Math.max(highest, miner.addShape(masked(Buffer.from(`${wordOf(line)} ${wordOf(line + 1e6)}`))));
   expect(highest).toBeLessThanOrEqual(30_000);
-  expect(miner.add(Buffer.from('order 2 was shipped'))).toBe(usual);
+  expect(miner.addShape(masked(Buffer.from('order 2 was shipped')))).toBe(usual);
   const { patterns, patternOfShape } = miner.finish();
   expect(patterns[patternOfShape[usual]!]).toBe('order <_> was shipped');
 });

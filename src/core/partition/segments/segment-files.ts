@@ -4,7 +4,6 @@
  *
  * Invariant: a file that has its final name is whole and was checked, and `has` is true only once that name is durable.
  */
-import { orAborted } from '../../../lib/async/abort.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { isDiskError, parentOf } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -173,12 +172,11 @@ export class SegmentFiles {
    *
    * @param source `bytes` must have been checked against the hash. `check` may inspect the synced file before it gets
    *   its name
-   * @throws LogboomError DISK_FULL; DiskError; as `source`; the signal's reason
+   * @throws LogboomError DISK_FULL; DiskError; as `source`
    */
   async store(
     segment: SegmentRef,
     source: { bytes(): Promise<Uint8Array>; check?(path: string): Promise<void> },
-    signal?: AbortSignal,
   ): Promise<void> {
     if (this.has(segment)) return;
     const name = nameOf(segment);
@@ -187,7 +185,7 @@ export class SegmentFiles {
       storing = this.#store(segment, source).finally(() => this.#storing.delete(name));
       this.#storing.set(name, storing);
     }
-    await orAborted(storing, signal);
+    await storing;
   }
 
   /** Resolves when no file is being written. */

@@ -49,16 +49,10 @@ export class JsonFieldReader {
     );
   }
 
-  integer(name: string, min: number, max: number = Number.MAX_SAFE_INTEGER): number {
+  integer(name: string, min: number): number {
     const value = this.#take(name);
-    if (
-      typeof value !== 'number' ||
-      !Number.isSafeInteger(value) ||
-      value < min ||
-      value > max ||
-      Object.is(value, -0)
-    ) {
-      throw this.invalid(name, `not an integer from ${min} to ${max}`);
+    if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < min || Object.is(value, -0)) {
+      throw this.invalid(name, `not an integer from ${min} to ${Number.MAX_SAFE_INTEGER}`);
     }
     return value;
   }
