@@ -1,6 +1,5 @@
 /** Starts and watches the processes of servers, for `logboom/testing` and for the project's own tests and benchmarks. */
 import { spawn, type ChildProcess, type SpawnOptions } from 'node:child_process';
-import { closeSync, openSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { packageFile } from '../lib/platform/package-files.js';
@@ -8,15 +7,6 @@ import { packageFile } from '../lib/platform/package-files.js';
 export interface Exit {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
-}
-
-export interface LaunchOptions extends Pick<SpawnOptions, 'cwd' | 'env' | 'detached'> {
-  /** Both outputs are appended to this file. Without it, the end of standard error is kept in memory. */
-  readonly logFile?: string;
-  /** Standard error goes to that of this process, and is not kept. */
-  readonly showsLog?: boolean;
-  /** The process gets this signal, or else SIGKILL, if it still runs when this process exits. */
-  readonly signalAtExit?: NodeJS.Signals;
 }
 
 const logCharactersMax = 1_000_000;
@@ -32,41 +22,24 @@ export function logboomCommand(args: readonly string[], nodeFlags: readonly stri
 }
 
 // No run, however it fails, leaves a server behind.
-const running = new Map<ChildProcess, NodeJS.Signals>();
-process.on('exit', () => void killAll());
+export const running = new Map<ChildProcess, NodeJS.Signals>();
+process.on('exit', () => running.forEach((signal, child) => child.kill(signal)));
 
-/** Makes {@link killAll} end this child too. */
+/** Sends the signal to this child too when this process exits. */
 export function watchOver(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL'): ChildProcess {
   running.set(child, signal);
   return child.once('exit', () => running.delete(child));
 }
 
-export async function killAll(): Promise<void> {
-  for (const [child, signal] of running) child.kill(signal);
-  await Promise.all([...running.keys()].map(endOf));
-}
-
-export function endOf(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return Promise.resolve();
-  return new Promise((resolve) => child.once('exit', () => resolve()));
-}
-
 /** One run of a program, from its start to its exit. */
-export class LaunchedProcess {
+export class WatchedProcess {
   readonly exited: Promise<Exit>;
   protected readonly child: ChildProcess;
-  readonly #logFile: string | undefined;
   #log = '';
   #hasExited = false;
 
-  constructor([program = '', ...args]: readonly string[], options: LaunchOptions = {}) {
-    const { logFile, showsLog, signalAtExit, ...spawnOptions } = options;
-    const file = logFile === undefined ? undefined : openSync(logFile, 'a');
-    const stderr = file ?? (showsLog ? 'inherit' : 'pipe');
-    this.child = spawn(program, args, { ...spawnOptions, stdio: ['ignore', file ?? 'ignore', stderr] });
-    if (file !== undefined) closeSync(file);
-    watchOver(this.child, signalAtExit);
-    this.#logFile = logFile;
+  constructor([program = '', ...args]: readonly string[], options: SpawnOptions) {
+    this.child = watchOver(spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'], ...options }));
     this.child.on('error', (error) => (this.#log += error.message));
     this.child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       this.#log = (this.#log + text).slice(-logCharactersMax);
@@ -80,16 +53,12 @@ export class LaunchedProcess {
     });
   }
 
-  get pid(): number {
-    return this.child.pid as number;
-  }
-
   get hasExited(): boolean {
     return this.#hasExited;
   }
 
   get log(): string {
-    return this.#logFile === undefined ? this.#log : readFileSync(this.#logFile, 'utf8') + this.#log;
+    return this.#log;
   }
 
   /** Returns undefined if the URL answers with success, and otherwise the reason. */
@@ -116,17 +85,9 @@ export class LaunchedProcess {
     }
   }
 
-  signal(signal: NodeJS.Signals): void {
-    this.child.kill(signal);
-  }
-
-  /** Sends the signal, and resolves when the process has exited. */
-  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<Exit> {
-    this.signal(signal);
+  /** Resolves when the process has exited. */
+  kill(): Promise<Exit> {
+    this.child.kill('SIGKILL');
     return this.exited;
-  }
-
-  async kill(): Promise<Exit> {
-    return this.stop('SIGKILL');
   }
 }

@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { packageFile } from '../lib/platform/package-files.js';
-import { LaunchedProcess, logboomCommand } from './launcher.js';
+import { WatchedProcess, logboomCommand } from './launcher.js';
 
 /** The ports are those of gRPC, health checks, peer connections and the HTTP API. */
 export const portsPerNode = 4;
@@ -26,7 +26,7 @@ export class TestNode {
   readonly apiUrl: string;
   readonly #readyUrl: string;
   readonly #flags: readonly string[];
-  #process: LaunchedProcess | undefined;
+  #process: WatchedProcess | undefined;
 
   constructor(id: number, port: number, directory: string, flags: readonly string[]) {
     this.id = id;
@@ -54,7 +54,7 @@ export class TestNode {
       // The developer's variables are meant for a real cluster, and could name its repository.
       const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('LOGBOOM_'));
       const nodeFlags = [`--import=${packageFile('dist/testing/end-with-parent.js').href}`];
-      this.#process = new LaunchedProcess(logboomCommand(['server', ...this.#flags], nodeFlags), {
+      this.#process = new WatchedProcess(logboomCommand(['server', ...this.#flags], nodeFlags), {
         // The import starts the thread pool before bin/logboom.cjs can size it.
         env: { UV_THREADPOOL_SIZE: '16', ...Object.fromEntries(inherited), LOGBOOM_TEST_PARENT: `${process.pid}` },
       });
