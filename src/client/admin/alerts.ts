@@ -4,7 +4,7 @@ import type { Init } from '../../lib/proto/codec.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/alerts.js';
 import { methods } from '../../lib/proto/methods.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { collectResponses } from '../search/calls.js';
+import { collectResponses, lastOf } from '../search/calls.js';
 import { tableCall, type TableCall } from './table-calls.js';
 
 /** proto/logboom/v1/alerts.proto explains the fields. */
@@ -101,10 +101,7 @@ export class Alerts {
   async test(group: RuleGroup, options: TestRuleOptions): Promise<RuleTest> {
     const { namespace, startUnixMs, endUnixMs } = options;
     const request = { namespace, group, startUnixMs, endUnixMs };
-    return collectResponses(this.#connection, methods.TestRule, request, options, async (answers) => {
-      let test: RuleTest = { firings: [], series: [], total: 0, stepMs: 0, kind: '', warnings: [] };
-      for await (const answer of answers) test = answer;
-      return test;
-    });
+    const test = await collectResponses(this.#connection, methods.TestRule, request, options, lastOf);
+    return test ?? { firings: [], series: [], total: 0, stepMs: 0, kind: '', warnings: [] };
   }
 }

@@ -1,6 +1,5 @@
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError, decodeResponse } from '../common/errors.js';
-import { SilenceWatch } from '../routing/silence-watch.js';
 import { messages as messagesOf } from '../read/tail.js';
 import { methods } from '../../lib/proto/methods.js';
 import { unimplemented } from './table-calls.js';
@@ -329,18 +328,11 @@ export class Cluster {
     const request = methods.VerifyPartition.request.encode({ partition, node });
     const call = { what: 'VerifyPartition', idempotent: true };
     return this.#connection.retrying(call, { signal }, async (route) => {
-      const { address } = route;
       const call = this.#connection.serverStream(methods.VerifyPartition, request, route, deadlineMs);
-      const onAbort = (): void => call.cancel();
       let abandoned: Error | undefined;
-      const watch = new SilenceWatch(this.#connection, route, (error) => {
-        abandoned = error;
-        call.cancel();
-      });
-      signal?.addEventListener('abort', onAbort, { once: true });
+      const onSilence = (error: Error): void => void (abandoned = error);
       try {
-        for await (const bytes of messagesOf(this.#connection, call, address)) {
-          watch.heard();
+        for await (const bytes of messagesOf(this.#connection, call, route, { signal, onSilence })) {
           const progress = decodeResponse(methods.VerifyPartition.response, bytes);
           if (progress.done) return progress;
           onProgress?.(progress);
@@ -348,10 +340,6 @@ export class Cluster {
       } catch (error) {
         signal?.throwIfAborted();
         throw abandoned ?? error;
-      } finally {
-        watch.end();
-        signal?.removeEventListener('abort', onAbort);
-        call.cancel();
       }
       throw new ClientError('CONNECTION_LOST', 'the verification ended without an outcome');
     });

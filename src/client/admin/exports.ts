@@ -5,7 +5,7 @@ import type * as messages from '../../lib/proto/generated/logboom/v1/exports.js'
 import { methods } from '../../lib/proto/methods.js';
 import { ClientError } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { collectResponses } from '../search/calls.js';
+import { collectResponses, lastOf } from '../search/calls.js';
 import { tableCall, type TableCall } from './table-calls.js';
 
 /** docs/read/export.md explains the fields. */
@@ -73,11 +73,7 @@ export class Exports {
    * @throws LogboomError EXPORT_FAILED as soon as an attempt to write fails; the export goes on trying
    */
   async flush(name: string, options: CallOptions = {}): Promise<ExportInfo> {
-    return collectResponses(this.#connection, methods.FlushExport, { name }, options, async (answers) => {
-      let flushed: messages.Export | undefined;
-      for await (const answer of answers) flushed = answer.export;
-      return infoOf(flushed);
-    });
+    return infoOf((await collectResponses(this.#connection, methods.FlushExport, { name }, options, lastOf))?.export);
   }
 
   /** Removes the definition, the positions and the retention hold. The objects stay. */

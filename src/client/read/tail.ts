@@ -126,40 +126,51 @@ export async function* tailResponses(
   const requestCodec = methods.TailTopic.request;
   const method = isTopic ? methods.TailTopic : methods.Tail;
   const call = setup.connection.serverStream(method, requestCodec.encode({ topic: name, ...request }), route);
-  const onAbort = (): void => call.cancel();
-  const watch = new SilenceWatch(setup.connection, route, onAbort, tailSilenceMs);
-  signal?.addEventListener('abort', onAbort, { once: true });
-  try {
-    for await (const bytes of messages(setup.connection, call, route.address)) {
-      watch.heard();
-      if (isTopic) yield decodeResponse(methods.TailTopic.response, bytes);
-      else {
-        const { topicShards, ...page } = decodeResponse(methods.Tail.response, bytes);
-        if (topicShards !== undefined) onTopicShards?.(topicShards);
-        yield { ...page, shardCount: 1 };
-      }
+  for await (const bytes of messages(setup.connection, call, route, { signal, silenceMs: tailSilenceMs })) {
+    if (isTopic) yield decodeResponse(methods.TailTopic.response, bytes);
+    else {
+      const { topicShards, ...page } = decodeResponse(methods.Tail.response, bytes);
+      if (topicShards !== undefined) onTopicShards?.(topicShards);
+      yield { ...page, shardCount: 1 };
     }
-  } finally {
-    watch.end();
-    signal?.removeEventListener('abort', onAbort);
-    call.cancel();
   }
 }
 
-/** Yields the messages of a call, and reads no further ahead than the stream's own small buffer. */
+interface Watching {
+  readonly signal: AbortSignal | undefined;
+  readonly silenceMs?: number | undefined;
+  /** This is called before the call is cancelled because its node does not answer. */
+  readonly onSilence?: (error: Error) => void;
+}
+
+/** Yields the messages of a call and then cancels it. It reads no further ahead than the stream's own small buffer. */
 export async function* messages(
   connection: Connection,
   call: ClientReadableStream<Buffer>,
-  address: string,
+  route: Route,
+  { signal, silenceMs, onSilence }: Watching,
 ): AsyncGenerator<Buffer> {
+  const cancel = (): void => call.cancel();
+  const abandon = (error: Error): void => {
+    onSilence?.(error);
+    cancel();
+  };
+  const watch = new SilenceWatch(connection, route, abandon, silenceMs);
+  signal?.addEventListener('abort', cancel, { once: true });
   try {
-    for await (const bytes of call) yield bytes as Buffer;
+    for await (const bytes of call) {
+      watch.heard();
+      yield bytes as Buffer;
+    }
   } catch (error) {
     if (!isServiceError(error)) throw error;
-    throw connection.errorOfStream(call, error, address);
+    throw connection.errorOfStream(call, error, route.address);
   } finally {
     // The consumer may stop early: a late status must not become an unhandled error.
     call.on('error', () => {});
+    watch.end();
+    signal?.removeEventListener('abort', cancel);
+    cancel();
   }
 }
 

@@ -7,7 +7,6 @@ import { abortError, expectListeners } from '../common/retry.js';
 import { messages } from '../read/tail.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import type { Route } from '../routing/routes.js';
-import { SilenceWatch } from '../routing/silence-watch.js';
 import type { Staleness, StaleOptions } from '../wire/staleness.js';
 
 /**
@@ -34,17 +33,10 @@ export async function* responses<Request, Response>(
     route,
     deadlineMs,
   );
-  const onAbort = (): void => call.cancel();
   let abandoned: Error | undefined;
-  const abandon = (error: Error): void => {
-    abandoned = error;
-    call.cancel();
-  };
-  const watch = new SilenceWatch(connection, route, abandon, silenceMs);
-  signal?.addEventListener('abort', onAbort, { once: true });
+  const onSilence = (error: Error): void => void (abandoned = error);
   try {
-    for await (const bytes of messages(connection, call, route.address)) {
-      watch.heard();
+    for await (const bytes of messages(connection, call, route, { signal, silenceMs, onSilence })) {
       const response = decodeResponse(method.response, bytes);
       const { staleness } = response as { readonly staleness?: Staleness };
       if (staleness !== undefined) onStaleness?.(staleness);
@@ -57,10 +49,6 @@ export async function* responses<Request, Response>(
     const what = isSearch ? 'search' : 'do this';
     const message = `the server at ${route.address} cannot ${what} (it has no method ${method.name}): upgrade it`;
     throw new LogboomError('UNIMPLEMENTED', message, { facts: { address: route.address }, cause: error });
-  } finally {
-    watch.end();
-    signal?.removeEventListener('abort', onAbort);
-    call.cancel();
   }
 }
 
@@ -83,7 +71,7 @@ export function collectResponses<Request, Response, Answer>(
   method: Method<Request, Response>,
   request: Init<Request>,
   options: CallOptions & StaleOptions & { readonly idempotent?: boolean },
-  collect: (responses: AsyncIterable<Response>) => Promise<Answer>,
+  collect: (responses: AsyncGenerator<Response>) => Promise<Answer>,
 ): Promise<Answer> {
   const { signal, deadlineMs, idempotent = true } = options;
   const { clock } = connection;
@@ -102,9 +90,14 @@ export function lastingCall<Request, Response>(
   options: CallOptions & { readonly idempotent?: boolean },
 ): Promise<Response> {
   return collectResponses(connection, method, request, options, async (answers) => {
-    let last: Response | undefined;
-    for await (const answer of answers) last = answer;
+    const last = await lastOf(answers);
     if (last === undefined) throw new LogboomError('INTERNAL', 'the server has ended the call without an answer');
     return last;
   });
+}
+
+export async function lastOf<Response>(answers: AsyncIterable<Response>): Promise<Response | undefined> {
+  let last: Response | undefined;
+  for await (const answer of answers) last = answer;
+  return last;
 }

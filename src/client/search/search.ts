@@ -7,7 +7,7 @@ import { methods } from '../../lib/proto/methods.js';
 import { ClientError } from '../common/errors.js';
 import { resuming, tailSilenceMs, type ResumeOptions } from '../read/resuming.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { responses, collectResponses } from './calls.js';
+import { collectResponses, lastOf, responses } from './calls.js';
 import { fieldsOf, hitsOf, reportGaps, searchedFieldOf } from './results.js';
 import { addSeries } from './series-sum.js';
 import type {
@@ -371,8 +371,7 @@ function metricResultOf(answer: wire.QueryResponse, options: MetricOptions): Met
 const endedEarly = (): Error => new ClientError('CONNECTION_LOST', 'the server ended the query without its answer');
 
 async function onlyResponse<Response>(answers: AsyncIterable<Response>): Promise<Response> {
-  let only: Response | undefined;
-  for await (const response of answers) only = response;
+  const only = await lastOf(answers);
   if (only === undefined) throw endedEarly();
   return only;
 }

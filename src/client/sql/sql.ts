@@ -3,7 +3,7 @@ import type * as wire from '../../lib/proto/generated/logboom/v1/sql.js';
 import { methods } from '../../lib/proto/methods.js';
 import { ClientError } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { responses } from '../search/calls.js';
+import { collectResponses } from '../search/calls.js';
 import { reportGaps, type GapOptions } from '../search/results.js';
 import { parameterMessage, valueOf, type SqlParameter, type SqlValue } from './values.js';
 import type { StaleOptions } from '../wire/staleness.js';
@@ -112,9 +112,7 @@ export class Sql {
 
   /** Yields all messages but the last, whose gaps and statistics go to the caller's options. */
   async *#messages(statement: string, format: SqlFormat, options: SqlOptions): AsyncGenerator<wire.ExecuteSqlResponse> {
-    const connection = this.#connection;
-    const { clock } = connection;
-    const { signal, deadlineMs, noPushdown, onProgress } = options;
+    const { noPushdown, onProgress } = options;
     const parameters = options.parameters?.map(parameterMessage);
     const request = {
       statement,
@@ -124,14 +122,16 @@ export class Sql {
       allowPartial: options.onGap !== undefined,
       progress: onProgress !== undefined,
     };
-    const deadlineAtMs = deadlineMs === undefined ? undefined : clock.wallMs() + deadlineMs;
-    const call = { what: methods.ExecuteSql.path, idempotent: true };
-    const { ahead, rest } = await connection.retrying(call, { signal, deadlineAtMs }, async (route) => {
-      const leftMs = deadlineAtMs === undefined ? undefined : deadlineAtMs - clock.wallMs();
-      const answers = responses(connection, methods.ExecuteSql, request, route, { ...options, deadlineMs: leftMs });
-      // An attempt covers the columns, and then the first rows or the end.
-      return { ahead: [await nextOf(answers, onProgress), await nextOf(answers, onProgress)], rest: answers };
-    });
+    const { ahead, rest } = await collectResponses(
+      this.#connection,
+      methods.ExecuteSql,
+      request,
+      options,
+      async (answers) => {
+        // An attempt covers the columns, and then the first rows or the end.
+        return { ahead: [await nextOf(answers, onProgress), await nextOf(answers, onProgress)], rest: answers };
+      },
+    );
     try {
       for (;;) {
         const message = ahead.shift() ?? (await nextOf(rest, onProgress));
