@@ -1,5 +1,5 @@
+import { groupCommit } from '../../lib/async/group-commit.js';
 import { LogboomError } from '../../lib/base/errors.js';
-import { Semaphore } from '../../lib/async/semaphore.js';
 import { methods } from '../../lib/proto/methods.js';
 import { coordinatorCall } from '../admin/groups.js';
 import { ClientError, errorOfReason } from '../common/errors.js';
@@ -20,25 +20,16 @@ const commitsPerCallMax = 256;
 /** Stores the processed positions of a member's leases, one call at a time. */
 export class Committer {
   readonly #parts: CommitterParts;
-  readonly #running = new Semaphore(1);
-  /** The next commit, which has not started yet. All callers until then share it. */
-  #waiting: Promise<void> | undefined;
 
   constructor(parts: CommitterParts) {
     this.#parts = parts;
   }
 
   /** Resolves when the currently processed position of each lease is stored, or the lease has ended. */
-  flush(): Promise<void> {
-    if (this.#waiting) return this.#waiting;
-    const waiting = this.#running.run(async () => {
-      this.#waiting = undefined;
-      const due = this.#parts.leases().filter((lease) => lease.processedSeq > lease.committedSeq);
-      for (let at = 0; at < due.length; at += commitsPerCallMax)
-        await this.#send(due.slice(at, at + commitsPerCallMax));
-    });
-    return (this.#waiting = waiting);
-  }
+  readonly flush = groupCommit(async () => {
+    const due = this.#parts.leases().filter((lease) => lease.processedSeq > lease.committedSeq);
+    for (let at = 0; at < due.length; at += commitsPerCallMax) await this.#send(due.slice(at, at + commitsPerCallMax));
+  });
 
   async #send(leases: readonly Lease[]): Promise<void> {
     const { connection, group } = this.#parts;

@@ -3,7 +3,7 @@ import { ContentError } from '../../lib/content/content-error.js';
 import { sampleBytes, sampleStepBytes, YearSamples, type LogYears } from '../../lib/parsers/event-time/years.js';
 import type { TailedFile } from './common/tailed-file.js';
 
-type ReadAt = (offset: number, length: number) => Promise<Buffer>;
+export type ReadAt = (offset: number, length: number) => Promise<Buffer>;
 
 /** Returns undefined if the modification time is enough for all lines in `[from, to)`. */
 export async function sampleYears(

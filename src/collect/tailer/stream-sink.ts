@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffMs } from '../../lib/async/backoff.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { encodeLabels, type LabelSet } from '../../client/append/labels.js';
-import { isRetryable } from '../../client/common/errors.js';
+import { isTransient } from '../../client/common/errors.js';
 import type { ProducerWriter, Labels, Limits, LogboomClient, ProducerState } from '../../client/index.js';
 import { TakenOverError } from './common/events.js';
 import type { LineSink, SinkWriter } from './sink.js';
@@ -44,8 +44,6 @@ const batchBytesMax = 1024 * 1024;
 /** After this timeout, a run with `--follow` opens a new writer. */
 const writerTimeoutMs = 60_000;
 
-const mayPass = (error: unknown): boolean => isRetryable(error, true) || isLogboomError(error, 'DEADLINE_EXCEEDED');
-
 /** Returns the bytes that labels add to each record if the cluster accepts them only as attributes. */
 const labelBytesOf = (labels: Labels | undefined): number => encodeLabels(labels)?.bytes.length ?? 0;
 
@@ -68,7 +66,7 @@ export async function withRetries<Result>(
       return result;
     } catch (error) {
       const waitedMs = performance.now() - startedMs;
-      if (!mayPass(error) || waitedMs >= policy.giveUpAfterMs) throw error;
+      if (!isTransient(error) || waitedMs >= policy.giveUpAfterMs) throw error;
       signal.throwIfAborted();
       if (!isReported && waitedMs >= quietMs) {
         isReported = true;
@@ -170,7 +168,7 @@ export class StreamSink implements LineSink {
   }
 
   async reopen(failure: unknown, signal: AbortSignal): Promise<SinkWriter> {
-    const isOutage = mayPass(failure) && this.#options.giveUpAfterMs === Infinity;
+    const isOutage = isTransient(failure) && this.#options.giveUpAfterMs === Infinity;
     const isForgotten =
       (isLogboomError(failure, 'PRODUCER_GAP') || isLogboomError(failure, 'CHECKPOINT_MISMATCH')) &&
       Number(failure.facts['next_record_number']) === 0;

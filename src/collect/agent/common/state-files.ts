@@ -4,7 +4,6 @@
  */
 import { mkdir, open, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Semaphore } from '../../../lib/async/semaphore.js';
 
 /** Writes are durable when they resolve. Writes to one file must not overlap. */
 export interface StateFiles {
@@ -43,20 +42,4 @@ async function writeAndSync(path: string, flags: string, text?: string): Promise
   } finally {
     await file.close();
   }
-}
-
-/**
- * Group commit: each call resolves with a run of `write` that begins after it. Runs do not overlap. `write` must not
- * reject.
- */
-export function groupCommit<Result>(write: () => Promise<Result>): () => Promise<Result> {
-  const mutex = new Semaphore(1);
-  let next: Promise<Result> | undefined;
-  return () => {
-    next ??= mutex.run(() => {
-      next = undefined;
-      return write();
-    });
-    return next;
-  };
 }

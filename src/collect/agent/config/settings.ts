@@ -47,7 +47,7 @@ export interface AgentSettings extends GivenSettings {
 type ContainerSetting =
   'dockerSocket' | 'hostRoot' | 'podLogDirectory' | 'apiServer' | 'nodeName' | 'tokenFile' | 'caFile';
 
-interface ListenerSettings {
+export interface ListenerSettings {
   readonly certificateFile?: string;
   readonly keyFile?: string;
   readonly clientCaFile?: string;

@@ -4,12 +4,13 @@
  * The copy is written lazily. But when a source joins a topic or is forgotten, the file is written before the server is
  * updated. So the next run knows which topic to query, whatever its configuration says.
  */
+import { groupCommit } from '../../../lib/async/group-commit.js';
 import { messageOf } from '../../../lib/base/errors.js';
 import type { Clock, Timer } from '../../../lib/base/ports/clock.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import { Problem } from '../../../lib/base/problem.js';
 import type { SourceCheckpoint } from '../common/source.js';
-import { groupCommit, type StateFiles } from '../common/state-files.js';
+import type { StateFiles } from '../common/state-files.js';
 import type { StoredSource } from '../../sending/checkpoint-entries.js';
 import type { TopicIncarnation } from './server.js';
 

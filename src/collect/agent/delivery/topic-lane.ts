@@ -1,4 +1,4 @@
-import { isRetryable } from '../../../client/common/errors.js';
+import { isTransient } from '../../../client/common/errors.js';
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { backoffMs, withJitter } from '../../../lib/async/backoff.js';
 import { GrpcStatus, isLogboomError, messageOf, type Reason } from '../../../lib/base/errors.js';
@@ -261,7 +261,7 @@ const adviceByReason: Partial<Record<Reason, string>> = {
  */
 function adviceOn(error: unknown): { readonly kind: string; readonly text: string } {
   const cause = messageOf(error).replace(/\.$/, '');
-  if (isRetryable(error, true) || isLogboomError(error, 'DEADLINE_EXCEEDED'))
+  if (isTransient(error))
     return {
       kind: 'away',
       text: `${cause}. Lines wait in their files: check the server, and that the address is of its gRPC port`,

@@ -3,10 +3,11 @@
  * is an entry, or `{"overflow":[...]}`, of which the last one counts. Lines are appended; the file is replaced when
  * most of it has been sent.
  */
+import { groupCommit } from '../../../lib/async/group-commit.js';
 import { messageOf } from '../../../lib/base/errors.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import { Problem } from '../../../lib/base/problem.js';
-import { groupCommit, type StateFiles } from '../common/state-files.js';
+import type { StateFiles } from '../common/state-files.js';
 
 export interface SpooledEntry {
   readonly id: string;

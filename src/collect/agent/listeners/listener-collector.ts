@@ -7,6 +7,7 @@ import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
 import { nodeClock } from '../../../lib/platform/node-clock.js';
 import { LumberjackListener } from '../../../services/protocols/lumberjack/lumberjack-listener.js';
 import { SyslogListener, type SyslogOptions } from '../../../services/protocols/syslog/syslog-listener.js';
+import type { ListenerSettings } from '../config/settings.js';
 import { watchCertificate } from './listener-certificate.js';
 import { Continuations } from './continuations.js';
 import { ListenerSink, receiverLimits } from './listener-sink.js';
@@ -17,13 +18,7 @@ import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
 import type { SourceCollector } from '../common/source.js';
 
 /** The section `listeners` of the agent's configuration. */
-export interface ListenerOptions {
-  readonly certificateFile?: string | undefined;
-  readonly keyFile?: string | undefined;
-  readonly clientCaFile?: string | undefined;
-  readonly allowInsecure?: boolean | undefined;
-  readonly messageBytes?: number | undefined;
-  readonly queueBytes?: number | undefined;
+export interface ListenerOptions extends ListenerSettings {
   /** How long a listener that stops may take to store what it has received. */
   readonly drainMs?: number | undefined;
 }
