@@ -12,9 +12,9 @@ import type { PrintedRecord } from '../../collect/agent/delivery/dry-run.js';
 import { dryRun, overSamples } from '../../collect/agent/dry-run.js';
 import { EventTimeFinder } from '../../lib/parsers/event-time/finder.js';
 import type { PipelineSpec } from '../../server/pipelines/pipeline.js';
-import { asData, makeContext, toJsonLine, type CommandContext } from '../common/context.js';
+import { asData, makeContext, toEscapedJsonLine, type CommandContext } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
-import { escapeControls, escapeQuotedControls, formatBytes, formatTime, plural } from '../common/format.js';
+import { escapeControls, formatBytes, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { fieldText } from '../output/record-output.js';
 import { configurationOf, pathKindOf, withAgentHint, type AgentFlags } from './flags.js';
@@ -71,7 +71,6 @@ async function print(context: CommandContext, settings: AgentSettings, pipes: Pi
     text = '';
     await output.write(chunk);
   };
-  const jsonLine = (value: object): string => `${escapeQuotedControls(toJsonLine(value).slice(0, -1))}\n`;
   const problems = await dryRun(
     settings,
     {
@@ -80,7 +79,7 @@ async function print(context: CommandContext, settings: AgentSettings, pipes: Pi
         if (!isJson && totals.records <= hintedRecordsMax)
           for (const hint of hintsFor(record, settings)) hints.add(hint);
         const labels = pipes.named(record.labels);
-        if (isJson) return void (text += jsonLine(recordJson({ ...record, labels })));
+        if (isJson) return void (text += toEscapedJsonLine(recordJson({ ...record, labels })));
         const source = `${record.topic} {${Object.entries(labels)
           .map(([key, value]) => fieldText(key, value))
           .join(' ')}}`;
@@ -93,7 +92,7 @@ async function print(context: CommandContext, settings: AgentSettings, pipes: Pi
         const entry = { ...loss, labels: asData({ ...labels }), file: loss.file && pipes.nameOf(loss.file) };
         // In JSON, standard output has only records. In text, an unparsed or cut record already shows its loss as an
         // attribute.
-        if (isJson) context.io.stderr.write(jsonLine({ loss: entry }));
+        if (isJson) context.io.stderr.write(toEscapedJsonLine({ loss: entry }));
         else if (loss.cause !== 'unparsed' && loss.cause !== 'cut') text += `${palette.red(lossText(entry))}\n`;
       },
       async ready() {

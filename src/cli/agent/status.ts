@@ -1,16 +1,9 @@
 import type { Command } from 'commander';
 import { askStatus } from '../../collect/agent/status/status-socket.js';
 import { problemsOf, type StatusReport } from '../../collect/agent/status/status.js';
-import { asData, makeContext, toJsonLine, type CommandContext } from '../common/context.js';
+import { asData, makeContext, toEscapedJsonLine, type CommandContext } from '../common/context.js';
 import { CommandError } from '../common/failure.js';
-import {
-  escapeControls,
-  escapeQuotedControls,
-  formatBytes,
-  formatCount,
-  formatDuration,
-  formatTable,
-} from '../common/format.js';
+import { escapeControls, formatBytes, formatCount, formatDuration, formatTable } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { configurationOf, withAgentHint, type AgentFlags } from './flags.js';
 
@@ -36,8 +29,7 @@ export async function printStatus(io: CommandIo, command: Command): Promise<void
   if (context.format !== 'json') return context.output.write(statusText(context, report));
   for (const { labels } of report.sources) asData(labels);
   const server = { ...report.server, connected: report.server.problem === undefined };
-  const line = toJsonLine({ ...report, server, problems: problemsOf(report) });
-  await context.output.write(`${escapeQuotedControls(line.slice(0, -1))}\n`);
+  await context.output.write(toEscapedJsonLine({ ...report, server, problems: problemsOf(report) }));
 }
 
 function statusText({ palette, columns }: CommandContext, report: StatusReport): string {

@@ -1,9 +1,8 @@
 import { Option, type Command } from 'commander';
-import { withAction, type Action } from '../common/action.js';
+import { lazyActions } from '../common/action.js';
 import { describeDefaultDeadline, durationArgument, timeArgument } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { examplesOf } from '../common/usage.js';
-import type * as actions from './actions.js';
 
 const examples = examplesOf('alert');
 
@@ -36,10 +35,7 @@ export function addAlertCommands(program: Command, io: CommandIo): void {
     .description('apply, test, list, silence and delete alerting rules')
     .addHelpText('after', overview);
   // The import is lazy, because the help needs neither YAML nor LogQL.
-  const finish = (command: Command, name: keyof typeof actions, help: string): Command =>
-    withAction(command, io, help, async (...given: Parameters<Action>) =>
-      (await import('./actions.js'))[name](...given),
-    );
+  const finish = lazyActions(io, () => import('./actions.js'));
   const filtered = (command: Command): Command =>
     command.option('--namespace <name>', 'only this namespace').option('--group <name>', 'only groups of this name');
   const aboutFiles = 'YAML or JSON; - for standard input';

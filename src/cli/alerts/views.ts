@@ -4,15 +4,8 @@
  */
 import type { Alert, RuleStatus, RuleTest, Silence } from '../../client/index.js';
 import { durationText } from '../../services/alerts/rules/written.js';
-import { asData, toJsonLine, type CommandContext } from '../common/context.js';
-import {
-  escapeControls,
-  escapeQuotedControls,
-  formatFields,
-  formatTable,
-  formatTime,
-  plural,
-} from '../common/format.js';
+import { asData, toEscapedJsonLine, type CommandContext } from '../common/context.js';
+import { escapeControls, formatFields, formatTable, formatTime, plural } from '../common/format.js';
 
 export interface RuleView extends RuleStatus {
   readonly namespace: string;
@@ -32,7 +25,7 @@ export function printEscaped(
 ): Promise<void> {
   if (format !== 'json') return output.write(lines.map((line) => `${escapeControls(line)}\n`).join(''));
   markLabels(value);
-  return output.write(`${escapeQuotedControls(toJsonLine(value).trimEnd())}\n`);
+  return output.write(toEscapedJsonLine(value));
 }
 
 /** The names of labels and annotations stay as they are in JSON. */

@@ -6,11 +6,11 @@ import {
   jsonOption,
   outputOption,
   repeatedArgument,
-  toJsonLine,
+  toEscapedJsonLine,
   withCommonOptions,
   type CommandContext,
 } from '../common/context.js';
-import { escapeControls, escapeQuotedControls, formatDuration, formatTable } from '../common/format.js';
+import { escapeControls, formatDuration, formatTable } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 
 const examples = `
@@ -131,10 +131,11 @@ const listAgents: Action<{ readonly group?: string }> = async (client, context, 
     context.note(
       'no agent has reported lately. Only those started with --group NAME do; for another, run `logboom agent status` on its machine',
     );
-  else await context.output.write(context.format === 'json' ? agents.map(jsonOf).join('') : textOf(agents, context));
+  else
+    await context.output.write(
+      context.format === 'json' ? agents.map(toEscapedJsonLine).join('') : textOf(agents, context),
+    );
 };
-
-const jsonOf = (agent: AgentInfo): string => `${escapeQuotedControls(toJsonLine(agent).trimEnd())}\n`;
 
 /** The text is escaped, because it comes from the agents. */
 function textOf(agents: readonly AgentInfo[], { columns, palette }: CommandContext): string {

@@ -14,7 +14,7 @@ import {
 import { CommandError } from '../common/failure.js';
 import { escapeControls, formatBytes, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import { NameArgument, NameOption } from '../common/name-arguments.js';
+import { namedCommands, NameOption } from '../common/name-arguments.js';
 import { exportDescription, exportTable } from '../output/export-view.js';
 import { prepareRelease } from './deletion/released-holds.js';
 
@@ -46,11 +46,7 @@ export function addExportCommands(program: Command, io: CommandIo): void {
     .command('export')
     .description('copy topics into Parquet, CSV or JSON files')
     .addHelpText('after', overview);
-  const named = (name: string, description: string): Command =>
-    parent
-      .command(name)
-      .description(description)
-      .addArgument(new NameArgument('<name>', 'name of the export', 'export'));
+  const named = namedCommands(parent, 'export');
 
   const creating = parent.command('create').description('create an export').argument('<name>', 'name of the export');
   withAction(withDefinitionOptions(creating), io, createHelp, create);

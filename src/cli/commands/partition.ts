@@ -4,18 +4,15 @@ import { timerMsMax } from '../../lib/async/deadlines.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { LogboomClient, PartitionInfo, Verification } from '../../client/index.js';
 import { withAction, type Action } from '../common/action.js';
+import { examplesOf } from '../common/usage.js';
 import { diagnoseAtNode, findingsText } from '../output/cluster-status.js';
 import {
   countArgument,
-  durationArgument,
-  makeContext,
+  durationOption,
   positiveArgument,
   printResult,
   toJsonLine,
-  withClient,
-  withCommonOptions,
   type CommandContext,
-  type CommonOptions,
 } from '../common/context.js';
 import { CommandError, describeFailure, failureJson, failureText, UsageError } from '../common/failure.js';
 import { formatBytes, formatCount, formatDuration, formatTime, plural } from '../common/format.js';
@@ -26,18 +23,13 @@ import { ProgressBar } from '../output/progress.js';
 import { addGiveUp } from './partition-give-up.js';
 import { addSalvage } from './salvage/command.js';
 
-const overview = `
-Examples:
-  logboom partition list --watch
-  logboom partition verify --all
-  logboom partition transfer-leader 3 --to n2
-`;
+const examples = examplesOf('partition');
 
 export function addPartitionCommands(program: Command, io: CommandIo): void {
   const partition = program
     .command('partition')
     .description('list, verify and move partitions, and transfer their leadership')
-    .addHelpText('after', overview);
+    .addHelpText('after', examples('list --watch', 'verify --all', 'transfer-leader 3 --to n2'));
   addList(partition, io);
   addMove(partition, io);
   addVerify(partition, io);
@@ -46,7 +38,7 @@ export function addPartitionCommands(program: Command, io: CommandIo): void {
   addTransfer(partition, io);
 }
 
-interface MoveOptions extends CommonOptions {
+interface MoveOptions {
   readonly from: number;
   readonly to: number;
 }
@@ -80,7 +72,7 @@ const move: Action<MoveOptions, [number]> = async ({ cluster }, context, [id], {
   await printResult(context, placement, `partition ${id}: its replica on node ${from} moves to node ${to}`);
 };
 
-interface ListOptions extends CommonOptions {
+interface ListOptions {
   readonly watch?: boolean;
   readonly interval: number;
 }
@@ -106,9 +98,7 @@ function addList(partition: Command, io: CommandIo): void {
     .alias('ls')
     .description('list partitions, replicas and LSNs')
     .option('-w, --watch', 'refresh until interrupted')
-    .addOption(
-      new Option('--interval <duration>', 'time between refreshes').argParser(durationArgument).default(1000, '1s'),
-    );
+    .addOption(durationOption('--interval', 'time between refreshes', '1s'));
   withAction(command, io, listHelp, (client, context, _, options: ListOptions) =>
     options.watch ? watchList(context, client, options) : printList(context, client),
   );
@@ -164,50 +154,40 @@ function addVerify(partition: Command, io: CommandIo): void {
     .command('verify')
     .description('verify the checksum of every value of every replica')
     .argument('[id]', 'number of the partition; 0 is the metadata of the cluster', countArgument)
-    .option('--all', 'every partition')
-    .addHelpText('after', verifyHelp)
-    .action((id: number | undefined, options: CommonOptions & { all?: boolean }) => verify(io, id, options));
-  withCommonOptions(command, io);
+    .option('--all', 'every partition');
+  withAction(command, io, verifyHelp, verify);
 }
 
-async function verify(
-  io: CommandIo,
-  id: number | undefined,
-  options: CommonOptions & { all?: boolean },
-): Promise<void> {
+const verify: Action<{ readonly all?: boolean }, [number?]> = async (client, context, [id], options) => {
   if ((id === undefined) === (options.all !== true)) throw new UsageError('give the number of a partition, or --all');
-  const context = makeContext(io, options.output);
-  await withClient(options, async (client) => {
-    const partitions = await allPartitions(context, client);
-    const chosen = id === undefined ? partitions : partitions.filter((partition) => partition.id === id);
-    if (chosen.length === 0) throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${id}`);
-    const { nodes } = await client.cluster.describe({ ownView: true });
-    const replicas = chosen.flatMap<VerifiedReplica>(({ id: partition, replicas: all }) =>
-      nodes.length <= 1 ? [{ partition }] : all.map(({ nodeId: node }) => ({ partition, node })),
-    );
-    let damaged = 0;
-    let failure: Error | undefined;
-    for (const replica of replicas) {
-      try {
-        damaged += await verifyOne(context, client, replica);
-      } catch (error) {
-        context.signal.throwIfAborted();
-        failure ??= error as Error;
-        const { reason, message } = describeFailure(error);
-        const asText = `${nameOf(replica)}: not verified: ${message} (${reason})\n`;
-        const line = context.format === 'json' ? toJsonLine({ ...replica, error: { reason, message } }) : asText;
-        await context.output.write(line);
-      }
+  const partitions = await allPartitions(context, client);
+  const chosen = id === undefined ? partitions : partitions.filter((partition) => partition.id === id);
+  if (chosen.length === 0) throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${id}`);
+  const { nodes } = await client.cluster.describe({ ownView: true });
+  const replicas = chosen.flatMap<VerifiedReplica>(({ id: partition, replicas: all }) =>
+    nodes.length <= 1 ? [{ partition }] : all.map(({ nodeId: node }) => ({ partition, node })),
+  );
+  let damaged = 0;
+  let failure: Error | undefined;
+  for (const replica of replicas) {
+    try {
+      damaged += await verifyOne(context, client, replica);
+    } catch (error) {
+      context.signal.throwIfAborted();
+      failure ??= error as Error;
+      const { reason, message } = describeFailure(error);
+      const text = `${nameOf(replica)}: not verified: ${message} (${reason})`;
+      await printResult(context, { ...replica, error: { reason, message } }, text);
     }
-    if (damaged > 0)
-      throw new CommandError(
-        'DATA_CORRUPT',
-        `${plural(damaged, 'stored value')} damaged`,
-        'Corrupt values are not served. Keep the data directory, and see the server’s log.',
-      );
-    if (failure !== undefined) throw failure;
-  });
-}
+  }
+  if (damaged > 0)
+    throw new CommandError(
+      'DATA_CORRUPT',
+      `${plural(damaged, 'stored value')} damaged`,
+      'Corrupt values are not served. Keep the data directory, and see the server’s log.',
+    );
+  if (failure !== undefined) throw failure;
+};
 
 interface VerifiedReplica {
   readonly partition: number;
@@ -245,10 +225,6 @@ async function verifyOne(context: CommandContext, client: LogboomClient, replica
   return damaged.length;
 }
 
-interface TransferOptions extends CommonOptions {
-  readonly to?: string;
-}
-
 const transferHelp = `
 Returns when the new leader has taken over. Appends in flight finish first, and
 new ones wait for the new leader. None fails.
@@ -270,21 +246,21 @@ function addTransfer(partition: Command, io: CommandIo): void {
   withAction(command, io, transferHelp, transfer);
 }
 
-const transfer: Action<TransferOptions, [number]> = async (client, context, [partition], options) => {
+const transfer: Action<{ readonly to?: string }, [number]> = async (client, context, [partition], options) => {
   const { signal, palette } = context;
   const { nodes } = await client.cluster.describe({ signal, ownView: true });
   const node = options.to === undefined ? undefined : nodeNamed(options.to, nodes);
   const startedMs = performance.now();
   const outcome = await client.cluster.transferLeadership(partition, { node, signal });
   const tookMs = Math.round(performance.now() - startedMs);
-  if (context.format === 'json') return context.output.write(toJsonLine({ partition, ...outcome, tookMs }));
   const nameOf = (id: number): string => nodes.find((known) => known.id === id)?.name ?? `node ${id}`;
   const { node: leader, formerNode, term } = outcome;
   const what =
     leader === formerNode
       ? `${nameOf(leader)} is already the leader`
       : `${palette.green(nameOf(leader))} took over as leader from ${nameOf(formerNode)} in ${tookMs} ms`;
-  await context.output.write(`partition ${partition}: ${what}, term ${term}\n${outlookOf(outcome)}\n`);
+  const text = `partition ${partition}: ${what}, term ${term}\n${outlookOf(outcome)}`;
+  await printResult(context, { partition, ...outcome, tookMs }, text);
 };
 
 function outlookOf({ holdMs, unfitCause }: { readonly holdMs: number; readonly unfitCause: string }): string {

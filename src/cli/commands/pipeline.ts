@@ -3,10 +3,10 @@ import { Option, type Command } from 'commander';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { PipelineChange, PipelineDefinition, PipelineInfo } from '../../client/index.js';
 import { withAction, type Action } from '../common/action.js';
-import { asData, jsonOption, positiveArgument, toJsonLine, type CommandContext } from '../common/context.js';
+import { asData, jsonOption, positiveArgument, toEscapedJsonLine, type CommandContext } from '../common/context.js';
 import { setHint } from '../common/failure.js';
 import { readFileArgument } from '../common/file-argument.js';
-import { escapeControls, escapeQuotedControls, formatTable, formatTime } from '../common/format.js';
+import { escapeControls, formatTable, formatTime } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { examplesOf } from '../common/usage.js';
 
@@ -157,8 +157,7 @@ function changeText({ name, version, groups, changed, copyOf }: PipelineChange, 
 
 function print(context: CommandContext, info: PipelineInfo, text: string): Promise<void> {
   if (context.format !== 'json') return context.output.write(`${escapeControls(text)}\n`);
-  const line = toJsonLine({ ...info, definition: info.definition && deepData(info.definition) });
-  return context.output.write(`${escapeQuotedControls(line.trimEnd())}\n`);
+  return context.output.write(toEscapedJsonLine({ ...info, definition: info.definition && deepData(info.definition) }));
 }
 
 /** The keys of a definition are as the user wrote them, at any depth. */

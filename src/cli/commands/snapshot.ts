@@ -3,36 +3,24 @@ import type { Command } from 'commander';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { LogboomClient } from '../../client/index.js';
 import { withAction, type Action } from '../common/action.js';
-import {
-  countArgument,
-  makeContext,
-  toJsonLine,
-  withClient,
-  withCommonOptions,
-  type CommandContext,
-  type CommonOptions,
-} from '../common/context.js';
+import { countArgument, printResult, toJsonLine, type CommandContext } from '../common/context.js';
 import { CommandError, describeFailure, failureJson, UsageError } from '../common/failure.js';
 import { formatCount, formatDuration, formatTable, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
+import { examplesOf } from '../common/usage.js';
 import { withSnapshotProgress } from '../output/snapshot-progress.js';
 import { addRestoreCommand, addVerifyCommand } from './snapshot-repository.js';
 
 /** The other nodes learn of a fork a moment after the metadata leader. */
 const forkSpreadMs = 500;
 
-const overview = `
-Examples:
-  logboom snapshot create --all
-  logboom snapshot list
-  logboom snapshot verify --config /etc/logboom.yaml
-`;
+const examples = examplesOf('snapshot');
 
 export function addSnapshotCommands(program: Command, io: CommandIo): void {
   const snapshot = program
     .command('snapshot')
     .description('create, list, verify and restore snapshots')
-    .addHelpText('after', overview);
+    .addHelpText('after', examples('create --all', 'list', 'verify --config /etc/logboom.yaml'));
   addCreate(snapshot, io);
   addList(snapshot, io);
   addAdopt(snapshot, io);
@@ -41,9 +29,7 @@ export function addSnapshotCommands(program: Command, io: CommandIo): void {
   addRestoreCommand(snapshot, io);
 }
 
-interface SelectOptions extends CommonOptions {
-  readonly all?: boolean;
-}
+type SelectAction = Action<{ readonly all?: boolean }, [partition?: number]>;
 
 const createHelp = `
 Returns when the snapshot is complete in the repository, confirmed by a quorum
@@ -66,35 +52,34 @@ function addCreate(snapshot: Command, io: CommandIo): void {
     .command('create')
     .description('take a snapshot of a partition')
     .argument('[partition]', 'number of the partition; 0 is the metadata of a cluster', countArgument)
-    .option('--all', 'every partition, one after another')
-    .addHelpText('after', createHelp)
-    .action((id: number | undefined, options: SelectOptions) => create(io, id, options));
-  withCommonOptions(command, io);
+    .option('--all', 'every partition, one after another');
+  withAction(command, io, createHelp, create);
 }
 
-async function create(io: CommandIo, id: number | undefined, options: SelectOptions): Promise<void> {
+const create: SelectAction = async (client, context, [id], options) => {
   if ((id === undefined) === (options.all !== true)) throw new UsageError('give the number of a partition, or --all');
-  const context = makeContext(io, options.output);
-  await withClient(options, async (client) => {
-    if (id !== undefined) return createOne(context, client, id);
-    const ids = await allPartitions(context, client);
-    const failed: { readonly partition: number; readonly reason: string }[] = [];
-    for (const partition of ids) {
-      try {
-        await createOne(context, client, partition);
-      } catch (error) {
-        if (affectsAllPartitions(error, !ids.includes(metadata))) throw error;
-        const { reason, message } = describeFailure(error);
-        failed.push({ partition, reason });
-        if (context.format === 'json') io.stderr.write(failureJson(error));
-        else io.stderr.write(`partition ${partition}: ${message} (${reason})\n`);
-      }
+  await (id === undefined ? createAll(context, client) : createOne(context, client, id));
+};
+
+async function createAll(context: CommandContext, client: LogboomClient): Promise<void> {
+  const { io } = context;
+  const ids = await allPartitions(context, client);
+  const failed: { readonly partition: number; readonly reason: string }[] = [];
+  for (const partition of ids) {
+    try {
+      await createOne(context, client, partition);
+    } catch (error) {
+      if (affectsAllPartitions(error, !ids.includes(metadata))) throw error;
+      const { reason, message } = describeFailure(error);
+      failed.push({ partition, reason });
+      if (context.format === 'json') io.stderr.write(failureJson(error));
+      else io.stderr.write(`partition ${partition}: ${message} (${reason})\n`);
     }
-    const [first] = failed;
-    if (first === undefined) return;
-    const which = failed.map(({ partition }) => partition).join(', ');
-    throw new CommandError(first.reason, `no snapshot of ${plural(failed.length, 'partition')}: ${which}`);
-  });
+  }
+  const [first] = failed;
+  if (first === undefined) return;
+  const which = failed.map(({ partition }) => partition).join(', ');
+  throw new CommandError(first.reason, `no snapshot of ${plural(failed.length, 'partition')}: ${which}`);
 }
 
 /** The id of the metadata partition. */
@@ -131,9 +116,9 @@ async function createOne(context: CommandContext, client: LogboomClient, partiti
     client.cluster.createSnapshot(partition, { signal: context.signal }),
   );
   const tookMs = Math.round(performance.now() - startedMs);
-  if (context.format === 'json') return context.output.write(toJsonLine({ partition, archivedLsn, manifest, tookMs }));
   const what = `archived up to LSN ${formatCount(archivedLsn)} in ${formatDuration(tookMs)}`;
-  await context.output.write(`partition ${partition}: ${context.palette.green('ok')}, ${what}, ${manifest}\n`);
+  const text = `partition ${partition}: ${context.palette.green('ok')}, ${what}, ${manifest}`;
+  await printResult(context, { partition, archivedLsn, manifest, tookMs }, text);
 }
 
 const adoptHelp = `
@@ -154,18 +139,12 @@ function addAdopt(snapshot: Command, io: CommandIo): void {
   withAction(command, io, adoptHelp, adopt);
 }
 
-interface AdoptOptions extends CommonOptions {
-  readonly allowEmpty?: boolean;
-}
-
-const adopt: Action<AdoptOptions> = async (client, context, _, options) => {
-  const { signal, format, output } = context;
-  const adopted = await client.cluster.adoptRepository({ signal, allowEmpty: options.allowEmpty });
+const adopt: Action<{ readonly allowEmpty?: boolean }> = async (client, context, _, { allowEmpty }) => {
+  const adopted = await client.cluster.adoptRepository({ signal: context.signal, allowEmpty });
   const { repositoryId, previousRepositoryId } = adopted;
-  if (format === 'json') await output.write(toJsonLine({ repositoryId, previousRepositoryId }));
-  else if (repositoryId === previousRepositoryId)
-    await output.write(`the cluster uses repository ${repositoryId} already\n`);
-  else await output.write(`the cluster uses repository ${repositoryId} now; run \`logboom snapshot create --all\`\n`);
+  const when = repositoryId === previousRepositoryId ? 'already' : 'now; run `logboom snapshot create --all`';
+  const text = `the cluster uses repository ${repositoryId} ${when}`;
+  await printResult(context, { repositoryId, previousRepositoryId }, text);
 };
 
 const forkHelp = `
@@ -187,27 +166,22 @@ Examples:
 function addFork(snapshot: Command, io: CommandIo): void {
   const command = snapshot
     .command('fork')
-    .description('give a backup that was put back, or a clone, a history of its own')
-    .addHelpText('after', forkHelp)
-    .action((options: CommonOptions) => fork(io, options));
-  withCommonOptions(command, io);
+    .description('give a backup that was put back, or a clone, a history of its own');
+  withAction(command, io, forkHelp, fork);
 }
 
-async function fork(io: CommandIo, options: CommonOptions): Promise<void> {
-  const context = makeContext(io, options.output);
-  const { signal, format, output } = context;
-  await withClient(options, async (client) => {
-    const { history, previousHistory } = await client.cluster.forkHistory({ signal });
-    if (format === 'json') await output.write(toJsonLine({ history, previousHistory }));
-    else await output.write(`forked from ${previousHistory}; restore this history with --cluster ${history}\n`);
-  });
+const fork: Action = async (client, context) => {
+  const { signal } = context;
+  const { history, previousHistory } = await client.cluster.forkHistory({ signal });
+  const text = `forked from ${previousHistory}; restore this history with --cluster ${history}`;
+  await printResult(context, { history, previousHistory }, text);
   context.note(
     'groups and exports may now repeat all records since the nodes started; see "New epochs" in docs/operate/restore.md',
   );
   await sleep(forkSpreadMs, undefined, { signal });
-  await create(io, undefined, { ...options, all: true });
-  await withClient(options, (client) => recoverLost(context, client));
-}
+  await createAll(context, client);
+  await recoverLost(context, client);
+};
 
 /** The leaders take over the segments that the other copy has rewritten by themselves. Asking for that waits until they are done. */
 async function recoverLost(context: CommandContext, client: LogboomClient): Promise<void> {
@@ -239,47 +213,42 @@ function addList(snapshot: Command, io: CommandIo): void {
     .alias('ls')
     .description('list the snapshots in the repository')
     .argument('[partition]', 'number of the partition; all if omitted', countArgument)
-    .option('--all', 'every partition, which is the default')
-    .addHelpText('after', listHelp)
-    .action((id: number | undefined, options: SelectOptions) => list(io, id, options));
-  withCommonOptions(command, io);
+    .option('--all', 'every partition, which is the default');
+  withAction(command, io, listHelp, list);
 }
 
-async function list(io: CommandIo, id: number | undefined, options: SelectOptions): Promise<void> {
+const list: SelectAction = async (client, context, [id], options) => {
   if (id !== undefined && options.all === true) throw new UsageError('give the number of a partition, or --all');
-  const context = makeContext(io, options.output);
   const { signal, palette } = context;
-  await withClient(options, async (client) => {
-    const ids = id === undefined ? await allPartitions(context, client) : [id];
-    const rows: (string | number)[][] = [];
-    const without: number[] = [];
-    let repository = '';
-    for (const partition of ids) {
-      const { snapshots, repositoryId } = await client.cluster.listSnapshots(partition, { signal, withTimes: true });
-      repository = repositoryId;
-      if (snapshots.length === 0) without.push(partition);
-      for (const { manifest, lsn, term, archived, createdUnixMs } of snapshots) {
-        if (context.format === 'json')
-          await context.output.write(
-            toJsonLine({ partition, lsn, term, archived, manifest, repositoryId, createdUnixMs }),
-          );
-        rows.push([
-          partition,
-          lsn,
-          term,
-          archived ? 'yes' : '-',
-          manifest,
-          createdUnixMs === 0 ? '-' : formatTime(createdUnixMs),
-        ]);
-      }
+  const ids = id === undefined ? await allPartitions(context, client) : [id];
+  const rows: (string | number)[][] = [];
+  const without: number[] = [];
+  let repository = '';
+  for (const partition of ids) {
+    const { snapshots, repositoryId } = await client.cluster.listSnapshots(partition, { signal, withTimes: true });
+    repository = repositoryId;
+    if (snapshots.length === 0) without.push(partition);
+    for (const { manifest, lsn, term, archived, createdUnixMs } of snapshots) {
+      if (context.format === 'json')
+        await context.output.write(
+          toJsonLine({ partition, lsn, term, archived, manifest, repositoryId, createdUnixMs }),
+        );
+      rows.push([
+        partition,
+        lsn,
+        term,
+        archived ? 'yes' : '-',
+        manifest,
+        createdUnixMs === 0 ? '-' : formatTime(createdUnixMs),
+      ]);
     }
-    if (context.format === 'json') return;
-    await context.output.write(`${palette.bold('repository')} ${repository}\n`);
-    if (rows.length > 0)
-      await context.output.write(
-        formatTable(['PARTITION', 'LSN', 'TERM', 'ARCHIVED', 'MANIFEST', 'TAKEN'], rows, context.columns, 2),
-      );
-    if (without.length > 0)
-      await context.output.write(`no snapshot of partition ${without.join(', ')}: see \`logboom snapshot create\`\n`);
-  });
-}
+  }
+  if (context.format === 'json') return;
+  await context.output.write(`${palette.bold('repository')} ${repository}\n`);
+  if (rows.length > 0)
+    await context.output.write(
+      formatTable(['PARTITION', 'LSN', 'TERM', 'ARCHIVED', 'MANIFEST', 'TAKEN'], rows, context.columns, 2),
+    );
+  if (without.length > 0)
+    await context.output.write(`no snapshot of partition ${without.join(', ')}: see \`logboom snapshot create\`\n`);
+};

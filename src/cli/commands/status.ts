@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { ClusterInfo, Diagnosis, Growth, LogboomClient, StreamInfo } from '../../client/index.js';
+import { isLogboomError } from '../../lib/base/errors.js';
 import { isAtCut, isBeyondCut } from '../../server/api/diagnosis/index.js';
 import { withAction, type Action } from '../common/action.js';
 import { diagnoseCluster, findingsText, oddNodesOf, requireReadable, verdictText } from '../output/cluster-status.js';
@@ -76,7 +77,6 @@ const status: Action<StatusOptions> = async (client, context, _, options) => {
  * matters most.
  */
 async function streamsOf(client: LogboomClient, signal: AbortSignal): Promise<StreamInfo[] | string> {
-  const { isLogboomError } = await import('../../client/index.js');
   try {
     const infos: StreamInfo[] = [];
     for await (const info of client.streams.list({ signal })) infos.push(info);

@@ -38,3 +38,9 @@ export function withAction<Options, Args>(
       return connect(options, (client) => action(client, makeContext(io, options.output), args, options));
     });
 }
+
+/** Returns a {@link withAction} for the actions of a module, which is loaded only when one of them runs. */
+export function lazyActions<Name extends string>(io: CommandIo, load: () => Promise<Record<Name, Action>>) {
+  return (command: Command, name: Name, help: string): Command =>
+    withAction(command, io, help, async (...given: Parameters<Action>) => (await load())[name](...given));
+}

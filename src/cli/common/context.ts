@@ -5,7 +5,7 @@ import type { ClientPorts } from '../../client/common/ports.js';
 import type { ClientOptions, CredentialOptions, LogboomClient, TailOptions } from '../../client/index.js';
 import { parseRequestTime } from '../../lib/parsers/time/request-time.js';
 import { completeAddresses, defaultAddress } from './address.js';
-import { makePalette, type Palette } from './format.js';
+import { escapeQuotedControls, makePalette, type Palette } from './format.js';
 import { hasOwnHint, setHint, UsageError } from './failure.js';
 import { stateHome } from './home-paths.js';
 import { Output, type CommandIo } from './io.js';
@@ -62,9 +62,7 @@ export function withCommonOptions(command: Command, io: CommandIo, formats = tex
     '--address <host:port,...>',
     'node to connect to; further nodes are tried if it does not respond',
   ).default(io.env['LOGBOOM_ADDRESS'] || defaultAddress, `LOGBOOM_ADDRESS, or ${defaultAddress}`);
-  const deadline = new Option('--deadline <duration>', 'timeout for each call to the server')
-    .argParser(durationArgument)
-    .default(10_000, '10s');
+  const deadline = durationOption('--deadline', 'timeout for each call to the server', '10s');
   return withCredentialOptions(command.addOption(address).addOption(outputOption(io, formats)).addOption(deadline), io);
 }
 
@@ -233,6 +231,9 @@ export function toJsonLine(value: unknown): string {
   return `${JSON.stringify(value, (_, inner: unknown) => snakeKeys(inner))}\n`;
 }
 
+/** Like {@link toJsonLine}, and also escapes the control characters that JSON allows, because a terminal would act on them. */
+export const toEscapedJsonLine = (value: unknown): string => `${escapeQuotedControls(toJsonLine(value).trimEnd())}\n`;
+
 function snakeKeys(value: unknown): unknown {
   if (value === null || typeof value !== 'object' || Array.isArray(value)) return value;
   if (verbatim.has(value)) return value;
@@ -270,6 +271,13 @@ function accepted(quantity: Quantity): number {
 
 export function durationArgument(text: string): number {
   return accepted(parseDurationMs(text));
+}
+
+/** The help shows the default as it is written here. */
+export function durationOption(flag: string, description: string, usual: string): Option {
+  return new Option(`${flag} <duration>`, description)
+    .argParser(durationArgument)
+    .default(durationArgument(usual), usual);
 }
 
 /** Returns Unix milliseconds. A duration means that long ago. */

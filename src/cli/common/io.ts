@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import type { Readable, Writable } from 'node:stream';
 
 /** The process's streams, environment and signals, which tests replace. */
@@ -34,16 +35,28 @@ export class Output {
   async write(chunk: string | Uint8Array): Promise<void> {
     this.#check();
     if (this.#closed.signal.aborted || chunk.length === 0 || this.#stream.write(chunk)) return;
-    await new Promise<void>((resolve) => {
-      const finish = (): void => {
-        this.#stream.off('drain', finish);
-        this.#closed.signal.removeEventListener('abort', finish);
-        resolve();
-      };
-      this.#stream.once('drain', finish);
-      this.#closed.signal.addEventListener('abort', finish, { once: true });
-    });
+    // The wait also ends with an error of the stream, which `#check` judges.
+    await once(this.#stream, 'drain').catch(() => {});
     this.#check();
+  }
+
+  /** Writes the parts of all items in chunks of about 64 KiB, and returns false if the reader left before the end. */
+  async writeAll<Item>(items: Iterable<Item>, partsOf: (item: Item) => readonly Uint8Array[]): Promise<boolean> {
+    let parts: Uint8Array[] = [];
+    let bytes = 0;
+    for (const item of items) {
+      for (const part of partsOf(item)) {
+        parts.push(part);
+        bytes += part.length;
+      }
+      if (bytes < 64 * 1024) continue;
+      await this.write(Buffer.concat(parts, bytes));
+      if (this.closed.aborted) return false;
+      parts = [];
+      bytes = 0;
+    }
+    await this.write(Buffer.concat(parts, bytes));
+    return true;
   }
 
   #check(): void {

@@ -1,4 +1,4 @@
-import { Argument, Option } from 'commander';
+import { Argument, Option, type Command } from 'commander';
 
 /** `topics` is a comma-separated list. */
 export type NameKind = 'stream' | 'topic' | 'topics' | 'group' | 'export';
@@ -21,4 +21,13 @@ export class NameOption extends Option {
     super(flags, description);
     this.kind = kind;
   }
+}
+
+/** Returns a function that adds to `parent` a command whose argument is a name of this kind. */
+export function namedCommands(parent: Command, kind: NameKind): (name: string, description: string) => Command {
+  return (name, description) =>
+    parent
+      .command(name)
+      .description(description)
+      .addArgument(new NameArgument('<name>', `name of the ${kind}`, kind));
 }

@@ -1,8 +1,7 @@
 import type { Command } from 'commander';
-import { withAction, type Action } from '../common/action.js';
+import { lazyActions } from '../common/action.js';
 import type { CommandIo } from '../common/io.js';
 import { examplesOf } from '../common/usage.js';
-import type * as actions from './actions.js';
 
 const examples = examplesOf('dashboard');
 
@@ -31,10 +30,7 @@ export function addDashboardCommands(program: Command, io: CommandIo): void {
     .description('list, apply, export and delete dashboards and saved searches')
     .addHelpText('after', overview);
   // The import is lazy, because the help needs no YAML.
-  const finish = (command: Command, name: keyof typeof actions, help: string): Command =>
-    withAction(command, io, help, async (...given: Parameters<Action>) =>
-      (await import('./actions.js'))[name](...given),
-    );
+  const finish = lazyActions(io, () => import('./actions.js'));
 
   const listing = parent.command('list').alias('ls').description('list dashboards and saved searches');
   finish(listing, 'list', examples('list', 'list -o json'));

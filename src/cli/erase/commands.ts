@@ -1,9 +1,8 @@
 import { Option, type Command } from 'commander';
-import { withAction, type Action } from '../common/action.js';
+import { lazyActions } from '../common/action.js';
 import { yesOption } from '../common/ask.js';
 import { describeDefaultDeadline, timeArgument } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
-import type * as actions from './actions.js';
 
 const overview = `
 Shows how many records the log query finds, with samples, and asks. It then
@@ -35,10 +34,7 @@ Examples:
 `;
 
 export function addEraseCommands(program: Command, io: CommandIo): void {
-  const finish = (command: Command, name: keyof typeof actions, help: string): Command =>
-    withAction(command, io, help, async (...given: Parameters<Action>) =>
-      (await import('./actions.js'))[name](...given),
-    );
+  const finish = lazyActions(io, () => import('./actions.js'));
   const aboutWait = 'return only when the bytes are removed';
 
   const erasing = program

@@ -1,7 +1,7 @@
 import { ReadStream } from 'node:fs';
 import { access, constants, open, stat } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
-import { sampleArchiveYears, sampleYears } from '../../collect/tailer/file-years.js';
+import { sampleArchiveYears, sampleYears, type ReadAt } from '../../collect/tailer/file-years.js';
 import type { LogYears } from '../../lib/parsers/event-time/years.js';
 import { compressionOf, decompressed, headBytes } from '../../lib/content/compression.js';
 import { CommandError } from '../common/failure.js';
@@ -62,24 +62,18 @@ export function streamSource(name: string, stream: Readable, binary: boolean): I
   };
 }
 
-async function headOf(path: string): Promise<Buffer> {
-  const file = await open(path, 'r');
-  try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(headBytes), 0, headBytes, 0);
-    return buffer.subarray(0, bytesRead);
-  } finally {
-    await file.close();
-  }
-}
+const headOf = (path: string): Promise<Buffer> => withFile(path, (read) => read(0, headBytes));
 
-async function yearsOf(path: string, bytes: number, modifiedMs: number): Promise<LogYears | undefined> {
+const yearsOf = (path: string, bytes: number, modifiedMs: number): Promise<LogYears | undefined> =>
+  withFile(path, (read) => sampleYears(read, 0, bytes, modifiedMs));
+
+async function withFile<Result>(path: string, use: (read: ReadAt) => Promise<Result>): Promise<Result> {
   const file = await open(path, 'r');
   try {
-    const read = async (offset: number, length: number): Promise<Buffer> => {
+    return await use(async (offset, length) => {
       const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, offset);
       return buffer.subarray(0, bytesRead);
-    };
-    return await sampleYears(read, 0, bytes, modifiedMs);
+    });
   } finally {
     await file.close();
   }

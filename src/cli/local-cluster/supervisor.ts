@@ -48,7 +48,10 @@ export class LocalCluster {
     // A second Ctrl-C exits without waiting, and must not leave nodes behind.
     process.on('exit', this.#killAll);
     try {
-      for (const { name } of list.nodes) await this.#spawn(name, list);
+      for (const entry of list.nodes) {
+        const { process: started } = await spawnNode(entry, list.nodes, list.flags, this.#options.env);
+        await this.#note(entry.name, { state: 'starting', pid: started.pid, process_start: started.start });
+      }
       await Promise.all(this.#latest.map((entry) => untilReady(entry, startMs, this.#options.signal)));
       for (const { name } of list.nodes) await this.#note(name, { state: 'running' });
       return this.#latest;
@@ -115,12 +118,6 @@ export class LocalCluster {
     await this.#file.write(list);
     this.#latest = list.nodes;
     return list;
-  }
-
-  async #spawn(name: string, { nodes, flags }: NodeList): Promise<void> {
-    const entry = nodes.find((node) => node.name === name) as NodeEntry;
-    const { process: started } = await spawnNode(entry, nodes, flags, this.#options.env);
-    await this.#note(name, { state: 'starting', pid: started.pid, process_start: started.start });
   }
 
   /** Refreshes an entry. A process that is gone without a recorded stop or kill has exited unexpectedly. */

@@ -55,26 +55,14 @@ export class RecordPrinter {
 
   async print(records: Iterable<LogRecord>, style: RecordStyle = {}): Promise<void> {
     const { output, format } = this.#context;
-    let parts: Uint8Array[] = [];
-    let bytes = 0;
     const gaps = new LostRuns();
-    for (const record of records) {
-      if (record.lost) {
-        gaps.add(record);
-        this.lostRecords += 1;
-        continue;
-      }
-      for (const part of this.#parts(record, format, style)) {
-        parts.push(part);
-        bytes += part.length;
-      }
-      if (bytes < 64 * 1024) continue;
-      await output.write(Buffer.concat(parts, bytes));
-      if (output.closed.aborted) return;
-      parts = [];
-      bytes = 0;
-    }
-    if (bytes > 0) await output.write(Buffer.concat(parts, bytes));
+    const isWhole = await output.writeAll(records, (record) => {
+      if (!record.lost) return this.#parts(record, format, style);
+      gaps.add(record);
+      this.lostRecords += 1;
+      return [];
+    });
+    if (!isWhole) return;
     for (const gap of gaps.runs) {
       const { topic, shard, fromSeq, toSeq } = gap;
       const place = shard > 0 || topic !== '' || (style.shardCount ?? 1) > 1 ? ` of ${topic}#${shard}` : '';

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { LogboomClient } from '../../client/index.js';
 import type { CommandContext } from '../common/context.js';
-import { ProgressBar, type ProgressBarState } from './progress.js';
+import { ProgressBar } from './progress.js';
 
 const pollMs = 500;
 
@@ -15,9 +15,14 @@ export async function withSnapshotProgress<Result>(
 ): Promise<Result> {
   if (format !== 'text' || io.stderr.isTTY !== true) return work();
   const ended = new AbortController();
-  const watch = new SnapshotWatch(client, partitions);
-  const progress = new ProgressBar(io.stderr, () => watch.state);
-  const polling = watch.run(AbortSignal.any([ended.signal, signal]));
+  const reported = new Map<number, Progress>();
+  const sum = (field: keyof Progress): number => [...reported.values()].reduce((total, each) => total + each[field], 0);
+  const progress = new ProgressBar(io.stderr, () => ({
+    bytes: sum('bytesDone'),
+    bytesBefore: sum('bytesBefore'),
+    totalBytes: sum('bytesTotal') || undefined,
+  }));
+  const polling = pollProgress(client, partitions, reported, AbortSignal.any([ended.signal, signal]));
   progress.start();
   try {
     return await work();
@@ -30,37 +35,21 @@ export async function withSnapshotProgress<Result>(
 
 type Progress = Readonly<Record<'bytesBefore' | 'bytesDone' | 'bytesTotal', number>>;
 
-class SnapshotWatch {
-  readonly #client: LogboomClient;
-  readonly #partitions: readonly number[];
-  readonly #progress = new Map<number, Progress>();
-
-  constructor(client: LogboomClient, partitions: readonly number[]) {
-    this.#client = client;
-    this.#partitions = partitions;
-  }
-
-  get state(): ProgressBarState {
-    const sum = (field: keyof Progress): number =>
-      [...this.#progress.values()].reduce((total, each) => total + each[field], 0);
-    return { bytes: sum('bytesDone'), bytesBefore: sum('bytesBefore'), totalBytes: sum('bytesTotal') || undefined };
-  }
-
-  /** Polls until `signal` aborts, and ignores failed polls. */
-  async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      await this.#poll(signal).catch(() => {});
-      await sleep(pollMs, undefined, { signal }).catch(() => {});
-    }
-  }
-
-  async #poll(signal: AbortSignal): Promise<void> {
-    for (const { id, replicas } of await this.#client.cluster.partitions({ signal, withMetadata: true })) {
+/** Keeps `reported` up to date until `signal` aborts, and ignores failed polls. */
+async function pollProgress(
+  { cluster }: LogboomClient,
+  partitions: readonly number[],
+  reported: Map<number, Progress>,
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted) {
+    for (const { id, replicas } of await cluster.partitions({ signal, withMetadata: true }).catch(() => [])) {
       const snapshot = replicas.find((replica) => replica.snapshot !== undefined)?.snapshot;
-      if (snapshot === undefined || !this.#partitions.includes(id)) continue;
+      if (snapshot === undefined || !partitions.includes(id)) continue;
       // The snapshot may have been in progress already. Its earlier bytes must not count toward the rate.
-      const bytesBefore = this.#progress.get(id)?.bytesBefore ?? snapshot.bytesDone;
-      this.#progress.set(id, { ...snapshot, bytesBefore });
+      const bytesBefore = reported.get(id)?.bytesBefore ?? snapshot.bytesDone;
+      reported.set(id, { ...snapshot, bytesBefore });
     }
+    await sleep(pollMs, undefined, { signal }).catch(() => {});
   }
 }

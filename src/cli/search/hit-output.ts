@@ -2,8 +2,8 @@ import { isUtf8 } from 'node:buffer';
 import type { Hit } from '../../client/index.js';
 import { withoutColorCodes } from '../../lib/parsers/common/colors.js';
 import { withoutAliases } from '../../services/query/common/shown-fields.js';
-import { asData, toJsonLine, type CommandContext } from '../common/context.js';
-import { escapeControls, escapeQuotedControls, formatTime } from '../common/format.js';
+import { asData, toEscapedJsonLine, toJsonLine, type CommandContext } from '../common/context.js';
+import { escapeControls, formatTime } from '../common/format.js';
 import { fieldText } from '../output/record-output.js';
 import type { PatternMatcher } from './matcher.js';
 
@@ -35,9 +35,7 @@ export const timeMsOf = ({ timeNanos }: Hit): number =>
 
 /** On a terminal, this also escapes the control characters that JSON leaves unescaped. */
 export function jsonLine({ io }: CommandContext, value: unknown): string {
-  const line = toJsonLine(value);
-  if (io.stdout.isTTY !== true) return line;
-  return `${escapeQuotedControls(line.slice(0, -1))}\n`;
+  return io.stdout.isTTY === true ? toEscapedJsonLine(value) : toJsonLine(value);
 }
 
 export class HitPrinter {
@@ -53,21 +51,7 @@ export class HitPrinter {
 
   /** Writes in chunks of about the size of a pipe's buffer. */
   async print(lines: Iterable<OutputLine>): Promise<void> {
-    const { output } = this.#context;
-    let parts: Uint8Array[] = [];
-    let bytes = 0;
-    for (const line of lines) {
-      for (const part of this.#parts(line)) {
-        parts.push(part);
-        bytes += part.length;
-      }
-      if (bytes < 64 * 1024) continue;
-      await output.write(Buffer.concat(parts, bytes));
-      if (output.closed.aborted) return;
-      parts = [];
-      bytes = 0;
-    }
-    await output.write(Buffer.concat(parts, bytes));
+    await this.#context.output.writeAll(lines, (line) => this.#parts(line));
   }
 
   #parts(line: OutputLine): Uint8Array[] {

@@ -127,7 +127,8 @@ export class QueryCommandRun {
   begin(query: string, paging?: { readonly isBackward: boolean }): void {
     this.#paging = paging;
     this.#queries.push(query);
-    if (this.options.explain) this.context.note(`query    ${query.split('\n').map(harmless).join('\n         ')}`);
+    if (this.options.explain)
+      this.context.note(`query    ${query.split('\n').map(escapeControls).join('\n         ')}`);
   }
 
   /** Call this with the statistics of each response. */
@@ -225,7 +226,7 @@ export class QueryCommandRun {
     if (this.#gaps.has(key)) return;
     const isFirstOfReason = ![...this.#gaps.values()].some((known) => known.reason === reason);
     this.#gaps.set(key, gap);
-    const text = harmless(`incomplete: ${gapText(gap)} (${reason})`);
+    const text = escapeControls(`incomplete: ${gapText(gap)} (${reason})`);
     const { io, messagePalette } = this.context;
     this.context.note(`${io.stderr.isTTY === true ? '\r\u001b[K' : ''}${messagePalette.yellow(text)}`);
     if (reason === 'NOT_LEADER' && isFirstOfReason && !this.options.stale) this.context.note(staleOffer);
@@ -250,7 +251,6 @@ export function remoteLines(work: Pick<QueryStats, 'remoteRequests' | 'remoteByt
   return [`remote   ${fetched}, ${formatBytes(cachedBytes)} from the cache`];
 }
 
-const harmless = (text: string): string => escapeControls(text);
 const timeText = (timeMs: number): string => (timeMs < 1000 ? `${timeMs} ms` : formatDuration(timeMs));
 
 /** Runs `action`. An output that nobody reads any more ends it quietly. */
@@ -315,7 +315,7 @@ export function pointAt(query: string, line: number, column: number): string {
   const characters = [...(query.split('\n')[line - 1] ?? '').replace(/\r$/, '').replaceAll('\t', ' ')];
   const start = Math.max(0, column - 1 - excerptCharacters);
   const end = column - 1 + excerptCharacters;
-  const before = (start > 0 ? '...' : '') + harmless(characters.slice(start, column - 1).join(''));
-  const rest = harmless(characters.slice(column - 1, end).join('')) + (end < characters.length ? '...' : '');
+  const before = (start > 0 ? '...' : '') + escapeControls(characters.slice(start, column - 1).join(''));
+  const rest = escapeControls(characters.slice(column - 1, end).join('')) + (end < characters.length ? '...' : '');
   return `  ${before}${rest}\n  ${' '.repeat(displayWidthOf(before))}^`;
 }

@@ -1,6 +1,6 @@
 /** `cluster setup` writes the files of a secured cluster. It contacts no node. */
 import { Option, type Command } from 'commander';
-import { durationArgument, makeContext, outputOption, positiveArgument, repeatedArgument } from '../common/context.js';
+import { durationOption, makeContext, outputOption, positiveArgument, repeatedArgument } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';
 import { helpHint } from '../common/usage.js';
@@ -49,11 +49,7 @@ export function addSetupCommand(cluster: Command, io: CommandIo): void {
     .option('--repository <url>', 'bucket or directory for snapshots')
     .option('--credentials-file <file>', "NAME=VALUE lines with the bucket's credentials, for the nodes")
     .option('--shared-directory', 'confirm that every node mounts the directory of --repository')
-    .addOption(
-      new Option('--retention <duration>', 'of new topics that name none; 0 is no limit')
-        .argParser(durationArgument)
-        .default(durationArgument('30d'), '30d'),
-    )
+    .addOption(durationOption('--retention', 'of new topics that name none; 0 is no limit', '30d'))
     .option('--partitions <n>', 'cannot change later; by default enough for ten times the nodes', positiveArgument)
     .option('--nodes-per-machine <n>', 'for large machines: one node for every four to eight cores', positiveArgument)
     .option('--alertmanager <url>', 'Alertmanager that gets all alerts; can be repeated', repeatedArgument)

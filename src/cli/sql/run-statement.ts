@@ -2,7 +2,7 @@
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import { gapText } from '../../lib/base/shards.js';
 import type { Gap, LogboomClient, SqlOptions, SqlProgress, SqlStats } from '../../client/index.js';
-import { toJsonLine, type CommandContext } from '../common/context.js';
+import { toEscapedJsonLine, type CommandContext } from '../common/context.js';
 import { setHint } from '../common/failure.js';
 import {
   escapeControls,
@@ -119,7 +119,7 @@ function report(
 ): void {
   const remarks = { gaps, ...(notices.length > 0 && { notices }), explain: stats };
   if (context.format === 'json' && (gaps.length + notices.length > 0 || stats))
-    context.io.stderr.write(`${escapeQuotedControls(toJsonLine(remarks).trimEnd())}\n`);
+    context.io.stderr.write(toEscapedJsonLine(remarks));
   for (const notice of notices) context.note(context.messagePalette.yellow(escapeControls(notice)));
   for (const gap of gaps) {
     const text = `incomplete: ${gapText(gap)} (${gap.reason})`;

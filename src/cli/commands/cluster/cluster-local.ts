@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { isatty } from 'node:tty';
 import { Option, type Command } from 'commander';
-import { countArgument, makeContext, positiveArgument, toJsonLine } from '../../common/context.js';
+import { countArgument, makeContext, positiveArgument, printResult, toJsonLine } from '../../common/context.js';
 import type { CommandContext, OutputFormat } from '../../common/context.js';
 import { CommandError, UsageError } from '../../common/failure.js';
 import { formatDuration, formatTable, plural } from '../../common/format.js';
@@ -101,9 +101,7 @@ async function runLocal(io: CommandIo, options: LocalOptions, settings: readonly
   const killed = await cluster.stop();
   if (killed.length > 0)
     throw new CommandError('STOP_FAILED', `${killed.join(', ')} did not stop and had to be killed; the log says why`);
-  const everythingStopped =
-    context.format === 'json' ? toJsonLine({ event: 'stopped' }) : 'stopped; everything is on disk\n';
-  await context.output.write(everythingStopped);
+  await printResult(context, { event: 'stopped' }, 'stopped; everything is on disk');
 }
 
 /**

@@ -5,15 +5,7 @@ import type { ClusterSetting, LogboomClient, MemberInfo, Membership } from '../.
 import { clusterSettings, settingProblem } from '../../../core/metadata/common/settings.js';
 import { firstFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asksBeforeDeleting, confirm, yesOption, type AskOptions } from '../../common/ask.js';
-import {
-  makeContext,
-  positiveArgument,
-  printResult,
-  toJsonLine,
-  withCommonOptions,
-  type CommandContext,
-  type CommonOptions,
-} from '../../common/context.js';
+import { positiveArgument, printResult, toJsonLine, type CommandContext } from '../../common/context.js';
 import { UsageError } from '../../common/failure.js';
 import { formatCount, formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
@@ -90,11 +82,10 @@ export function addMemberCommands(cluster: Command, io: CommandIo): void {
   const withNode = (name: string, description: string): Command =>
     cluster.command(name).description(description).argument('<node>', 'node id', positiveArgument);
   withAction(withNode('add', 'approve a node that is waiting to join'), io, addExamples, add, withMetadata);
-  withCommonOptions(withNode('drain', 'move all replicas off a node, to decommission it'), io)
-    .addHelpText('after', drainExamples)
+  const draining = withNode('drain', 'move all replicas off a node, to decommission it');
+  withAction(draining, io, drainExamples, drain, withMetadata)
     .option('--cancel', 'cancel the drain')
-    .option('-w, --wait', 'wait until the node has no replicas')
-    .action((id: number, options: DrainOptions) => drain(io, id, options));
+    .option('-w, --wait', 'wait until the node has no replicas');
   const removing = withNode('remove', 'permanently remove a drained node from the cluster');
   withAction(removing, io, removeExamples, remove, withMetadata);
   const replacing = withNode('replace', 'replace a node that has lost its data with an empty one');
@@ -107,20 +98,16 @@ export function addMemberCommands(cluster: Command, io: CommandIo): void {
     .argument('[name]', 'name of the setting; if omitted, all are shown')
     .argument('[value]', 'new value; if omitted, the setting is shown')
     .option('--default', 'reset the setting to its default')
-    .addOption(yesOption())
-    .addHelpText('after', setExamples)
-    .action((name: string | undefined, value: string | undefined, options: SetOptions) =>
-      setOrShow(io, options, name, value),
-    );
-  withCommonOptions(set, io);
+    .addOption(yesOption());
+  withAction(set, io, setExamples, setOrShow, withMetadata);
 }
 
-interface DrainOptions extends CommonOptions {
+interface DrainOptions {
   readonly cancel?: boolean;
   readonly wait?: boolean;
 }
 
-type NodeAction = Action<object, [id: number]>;
+type NodeAction<Options = object> = Action<Options, [id: number]>;
 
 const writeMember = (context: CommandContext, member: MemberInfo, what: string): Promise<void> =>
   printResult(context, member, `node ${member.id}: ${member.name} is ${what}`);
@@ -143,65 +130,53 @@ const acceptRollback: NodeAction = async ({ cluster }, context, [id]) => {
   await printResult(context, { id }, `node ${id} votes again with its old data directory`);
 };
 
-async function drain(io: CommandIo, id: number, options: DrainOptions): Promise<void> {
-  const { cancel = false, wait = false } = options;
+const drain: NodeAction<DrainOptions> = async (client, context, [id], { cancel = false, wait = false }) => {
   if (cancel && wait) throw new UsageError('--wait cannot be used with --cancel');
-  const context = makeContext(io, options.output);
   const { signal } = context;
-  await withMetadata(options, async (client) => {
-    let member: MemberInfo = await client.cluster.drainNode(id, { cancel, signal });
-    if (!wait)
-      return writeMember(
-        context,
-        member,
-        cancel ? 'active again' : `draining, ${plural(member.replicas, 'replica')} to go`,
-      );
-    let told = -1;
-    while (member.replicas > 0 && member.state === 'draining') {
-      const hint = told < 0 ? '; `logboom status` shows what each move waits for' : '';
-      if (member.replicas !== told) context.note(`${member.name}: ${plural(member.replicas, 'replica')} to go${hint}`);
-      told = member.replicas;
-      await sleep(waitPollMs, undefined, { signal });
-      member = memberOf(await client.cluster.membership({ signal }), id) ?? member;
-    }
-    await writeMember(context, member, member.state === 'draining' ? 'drained' : member.state);
-  });
-}
+  let member: MemberInfo = await client.cluster.drainNode(id, { cancel, signal });
+  if (!wait)
+    return writeMember(
+      context,
+      member,
+      cancel ? 'active again' : `draining, ${plural(member.replicas, 'replica')} to go`,
+    );
+  let told = -1;
+  while (member.replicas > 0 && member.state === 'draining') {
+    const hint = told < 0 ? '; `logboom status` shows what each move waits for' : '';
+    if (member.replicas !== told) context.note(`${member.name}: ${plural(member.replicas, 'replica')} to go${hint}`);
+    told = member.replicas;
+    await sleep(waitPollMs, undefined, { signal });
+    member = memberOf(await client.cluster.membership({ signal }), id) ?? member;
+  }
+  await writeMember(context, member, member.state === 'draining' ? 'drained' : member.state);
+};
 
 const memberOf = ({ members }: Membership, id: number): MemberInfo | undefined =>
   members.find((member) => member.id === id);
 
-interface SetOptions extends CommonOptions, AskOptions {
+interface SetOptions extends AskOptions {
   readonly default?: boolean;
 }
 
-async function setOrShow(
-  io: CommandIo,
-  options: SetOptions,
-  name: string | undefined,
-  value: string | undefined,
-): Promise<void> {
+const setOrShow: Action<SetOptions> = async ({ cluster }, context, [name, value], options) => {
   const toDefault = options.default === true;
   if (toDefault && name === undefined) throw new UsageError('--default needs the name of a setting');
   if (toDefault && value !== undefined) throw new UsageError('give either a value or --default');
-  const context = makeContext(io, options.output);
   const { signal } = context;
-  await withMetadata(options, async ({ cluster }) => {
-    if (name !== undefined && (toDefault || value !== undefined)) {
-      const warning = name === factorSetting ? await lowerFactorWarning(cluster, value, signal) : undefined;
-      const asks = warning !== undefined && asksBeforeDeleting(context, options);
-      if (asks) await confirm(context, `The ${warning}. Continue?`);
-      await writeSetting(context, await cluster.setSetting(name, value, { signal }));
-      if (warning !== undefined && !asks) context.note(`warning: ${warning}`);
-      return;
-    }
-    const { settings } = await cluster.membership({ signal });
-    if (name !== undefined) return writeSetting(context, settingOf(settings, name));
-    if (context.format === 'json') return context.output.write(settings.map(toJsonLine).join(''));
-    const rows = settings.map((setting) => [setting.name, setting.value, setting.isDefault ? 'default' : '']);
-    await context.output.write(formatTable(['SETTING', 'VALUE', ''], rows, context.columns));
-  });
-}
+  if (name !== undefined && (toDefault || value !== undefined)) {
+    const warning = name === factorSetting ? await lowerFactorWarning(cluster, value, signal) : undefined;
+    const asks = warning !== undefined && asksBeforeDeleting(context, options);
+    if (asks) await confirm(context, `The ${warning}. Continue?`);
+    await writeSetting(context, await cluster.setSetting(name, value, { signal }));
+    if (warning !== undefined && !asks) context.note(`warning: ${warning}`);
+    return;
+  }
+  const { settings } = await cluster.membership({ signal });
+  if (name !== undefined) return writeSetting(context, settingOf(settings, name));
+  if (context.format === 'json') return context.output.write(settings.map(toJsonLine).join(''));
+  const rows = settings.map((setting) => [setting.name, setting.value, setting.isDefault ? 'default' : '']);
+  await context.output.write(formatTable(['SETTING', 'VALUE', ''], rows, context.columns));
+};
 
 function settingOf(settings: readonly ClusterSetting[], name: string): ClusterSetting {
   const found = settings.find((setting) => setting.name === name);

@@ -3,7 +3,7 @@ import { Option, type Command } from 'commander';
 import { orAborted } from '../../../lib/async/abort.js';
 import type { Consumer, LogboomClient, RecordLoss } from '../../../client/index.js';
 import {
-  durationArgument,
+  durationOption,
   interruptionNotes,
   makeContext,
   positiveArgument,
@@ -67,11 +67,7 @@ export function addConsumeCommand(program: Command, io: CommandIo): void {
     )
     .option('-n, --limit <n>', 'exit after this many records', positiveArgument)
     .option('--until-end', 'exit when the group has consumed all records stored so far')
-    .addOption(
-      new Option('--session-timeout <duration>', 'how long the group waits for this member if it dies')
-        .argParser(durationArgument)
-        .default(10_000, '10s'),
-    )
+    .addOption(durationOption('--session-timeout', 'how long the group waits for this member if it dies', '10s'))
     .option('--client-id <name>', 'name of this member in `group describe`', 'logboom-cli')
     .addOption(attributesOption())
     .addHelpText('after', examples)

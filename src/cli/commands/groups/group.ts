@@ -14,7 +14,7 @@ import {
 import { UsageError } from '../../common/failure.js';
 import { escapeControls, formatBytes, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
-import { NameArgument, NameOption } from '../../common/name-arguments.js';
+import { namedCommands, NameOption } from '../../common/name-arguments.js';
 import { groupDescription, groupTable, resetTable } from '../../output/group-view.js';
 import { withAction, type Action } from '../../common/action.js';
 import { prepareRelease, type HoldChange } from '../deletion/released-holds.js';
@@ -51,11 +51,7 @@ export function addGroupCommands(program: Command, io: CommandIo): void {
     .command('group')
     .description('list, describe, reset and delete consumer groups')
     .addHelpText('after', overview);
-  const named = (name: string, description: string): Command =>
-    parent
-      .command(name)
-      .description(description)
-      .addArgument(new NameArgument('<name>', 'name of the group', 'group'));
+  const named = namedCommands(parent, 'group');
   const finish = (command: Command, action: GroupAction, help: string): Command =>
     withAction(command, io, help, action, (options, run) => withGroupClient(options, run, command.args[0]));
 

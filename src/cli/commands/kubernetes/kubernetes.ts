@@ -1,6 +1,6 @@
 /** `logboom kubernetes` has the steps that the Helm chart runs in its pods. */
-import { Option, type Command } from 'commander';
-import { durationArgument, positiveArgument, withCommonOptions } from '../../common/context.js';
+import type { Command } from 'commander';
+import { durationOption, positiveArgument, withCommonOptions } from '../../common/context.js';
 import type { CommandIo } from '../../common/io.js';
 
 const examples = `
@@ -53,9 +53,7 @@ export function addKubernetesCommands(program: Command, io: CommandIo): void {
     .requiredOption('--stateful-set <name>', 'name of the StatefulSet')
     .requiredOption('--replicas <n>', 'the number of nodes that stay', positiveArgument)
     .addOption(
-      new Option('--service-delay <duration>', 'wait between taking a pod out of the Service and removing its node')
-        .argParser(durationArgument)
-        .default(5000, '5s'),
+      durationOption('--service-delay', 'wait between taking a pod out of the Service and removing its node', '5s'),
     )
     .action(async (_: unknown, command: Command) => (await import('./scale-down.js')).scaleDown(io, command.opts()));
   withCommonOptions(scaleDown, io, ['text']);

@@ -1,6 +1,6 @@
 /** `logboom operator` runs the controller of LogPipeline resources in Kubernetes. */
-import { Option, type Command } from 'commander';
-import { durationArgument, jsonOption, positiveArgument, withCommonOptions } from '../../common/context.js';
+import type { Command } from 'commander';
+import { durationOption, jsonOption, positiveArgument, withCommonOptions } from '../../common/context.js';
 import type { CommandIo } from '../../common/io.js';
 
 const examples = `
@@ -15,16 +15,14 @@ Examples:
 `;
 
 export function addOperatorCommand(program: Command, io: CommandIo): void {
-  const duration = (flags: string, description: string, fallback: string): Option =>
-    new Option(flags, description).argParser(durationArgument).default(durationArgument(fallback), fallback);
   const operator = program
     .command('operator')
     .description('apply the LogPipeline resources of a Kubernetes cluster')
     .requiredOption('--group <name>', "the group of the cluster's agents")
     .option('--rest-topic <name>', 'topic for the containers that no LogPipeline selects')
-    .addOption(duration('--retention-age <duration>', 'default retention of new topics; 0 means no limit', '7d'))
+    .addOption(durationOption('--retention-age', 'default retention of new topics; 0 means no limit', '7d'))
     .option('--max-per-namespace <n>', 'limit on the LogPipelines of a namespace', positiveArgument, 25)
-    .addOption(duration('--interval <duration>', 'interval between status updates', '10s'))
+    .addOption(durationOption('--interval', 'interval between status updates', '10s'))
     .option('--api-server <url>', "the Kubernetes API server (default: that of the pod's cluster)")
     .option('--api-token-file <file>', 'token for --api-server')
     .option('--api-ca <file>', 'CA certificates of --api-server')

@@ -14,7 +14,7 @@ import {
 import { formatDurationMs } from '../../../lib/base/units.js';
 import type { LogboomClient, StreamInfo, TopicInfo } from '../../../client/index.js';
 import { asksBeforeDeleting, confirm, type AskOptions } from '../../common/ask.js';
-import type { CommandContext } from '../../common/context.js';
+import { printResult, type CommandContext } from '../../common/context.js';
 import { plural } from '../../common/format.js';
 import {
   forecastRetention,
@@ -37,7 +37,6 @@ interface SettingsChange<Changed extends Info> {
   readonly get: () => Promise<Changed>;
   readonly update: () => Promise<Changed>;
   readonly describe: (info: Changed) => string;
-  readonly print: (value: object, text: string) => Promise<void>;
 }
 
 interface Prepared {
@@ -49,13 +48,13 @@ export async function changeSettings<Changed extends Info>(
   client: LogboomClient,
   context: CommandContext,
   options: AskOptions & { readonly dryRun?: boolean },
-  { settings, get, update, describe, print }: SettingsChange<Changed>,
+  { settings, get, update, describe }: SettingsChange<Changed>,
 ): Promise<void> {
   if (options.dryRun) {
     const before = await get();
     const { deletes, text } = await forecastRetention(client, before, settings, context.signal);
     const value = { ...before, dryRun: true, retentionDeletes: deletes };
-    await print(value, `nothing was changed; retention would delete ${text}`);
+    await printResult(context, value, `nothing was changed; retention would delete ${text}`);
     for (const note of tierNotes(before, settings)) context.note(`with this change, ${note}`);
     if (isProtectedFrom(before, settings)) context.note(`${before.name} is protected, and would refuse this change`);
     if (breaksKeepAll(before, settings)) context.note('a topic that keeps every record would refuse a retention');
@@ -70,7 +69,7 @@ export async function changeSettings<Changed extends Info>(
       )
     : { notes: [] };
   const info = await update();
-  await print({ ...info, retentionDeletes: forecast?.deletes }, describe(info));
+  await printResult(context, { ...info, retentionDeletes: forecast?.deletes }, describe(info));
   if (forecast) context.note(`retention will delete ${forecast.text}`);
   for (const note of notes) context.note(note);
 }

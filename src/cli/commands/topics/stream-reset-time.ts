@@ -1,19 +1,13 @@
 /** `logboom stream reset-time` repairs the append times of streams that were written while a clock was ahead. */
 import type { Command } from 'commander';
 import type { LogboomClient, StreamInfo } from '../../../client/index.js';
-import {
-  makeContext,
-  toJsonLine,
-  withClient,
-  withCommonOptions,
-  type CommandContext,
-  type CommonOptions,
-} from '../../common/context.js';
+import { withAction, type Action } from '../../common/action.js';
+import { printResult } from '../../common/context.js';
 import { CommandError, UsageError } from '../../common/failure.js';
 import { formatTime } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 
-interface ResetOptions extends CommonOptions {
+interface ResetOptions {
   readonly all?: boolean;
   readonly dryRun?: boolean;
 }
@@ -39,13 +33,8 @@ export function addResetTime(stream: Command, io: CommandIo): void {
     .description('reset append times that are in the future')
     .argument('[names...]', 'names of topics, with all their shards, or of single shards')
     .option('--all', 'every stream whose last append time is in the future')
-    .option('--dry-run', 'change nothing; list the streams')
-    .addHelpText('after', resetTimeHelp)
-    .action((names: string[], options: ResetOptions) => {
-      if (names.length > 0 === (options.all ?? false)) throw new UsageError('give either names of topics or --all');
-      return withClient(options, (client) => resetTimes(client, makeContext(io, options.output), names, options));
-    });
-  withCommonOptions(command, io);
+    .option('--dry-run', 'change nothing; list the streams');
+  withAction(command, io, resetTimeHelp, resetTimes);
 }
 
 /** The name of a topic stands for all its shards, as it does in `read`. Each stream is listed once. */
@@ -63,12 +52,8 @@ async function streamsNamed(
   return [...streams.values()];
 }
 
-async function resetTimes(
-  client: LogboomClient,
-  context: CommandContext,
-  names: readonly string[],
-  { all = false, dryRun = false }: ResetOptions,
-): Promise<void> {
+const resetTimes: Action<ResetOptions> = async (client, context, names, { all = false, dryRun = false }) => {
+  if (names.length > 0 === all) throw new UsageError('give either names of topics or --all');
   const { signal } = context;
   const ahead: StreamInfo[] = [];
   const infos = all ? client.streams.list({ signal }) : await streamsNamed(client, names, signal);
@@ -85,7 +70,7 @@ async function resetTimes(
       );
     }
     const toMs = after?.lastAppendMs ?? Date.now();
-    const text = `${name}: ${dryRun ? 'would be' : 'was'} set back from ${formatTime(fromMs)} to ${formatTime(toMs)}\n`;
-    await context.output.write(context.format === 'json' ? toJsonLine({ name, fromMs, toMs, dryRun }) : text);
+    const text = `${name}: ${dryRun ? 'would be' : 'was'} set back from ${formatTime(fromMs)} to ${formatTime(toMs)}`;
+    await printResult(context, { name, fromMs, toMs, dryRun }, text);
   }
-}
+};

@@ -14,8 +14,9 @@ import {
   plural,
 } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
-import { NameArgument } from '../../common/name-arguments.js';
+import { namedCommands } from '../../common/name-arguments.js';
 import { withAction, type Action } from '../../common/action.js';
+import { examplesOf } from '../../common/usage.js';
 import { addDeleteRecords } from './stream-delete-records.js';
 import { addResetTime } from './stream-reset-time.js';
 import { recordsIn } from '../deletion/forecast.js';
@@ -50,24 +51,14 @@ function withConfiguration(command: Command): Command {
   );
 }
 
-const overview = `
-Examples:
-  logboom stream create web --retention-age 7d
-  logboom stream list web/
-  logboom stream describe web
-  logboom stream delete web
-`;
+const examples = examplesOf('stream');
 
 export function addStreamCommands(program: Command, io: CommandIo): void {
   const stream = program
     .command('stream')
     .description('create, list, describe, change and delete streams')
-    .addHelpText('after', overview);
-  const named = (name: string, description: string): Command =>
-    stream
-      .command(name)
-      .description(description)
-      .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'));
+    .addHelpText('after', examples('create web --retention-age 7d', 'list web/', 'describe web', 'delete web'));
+  const named = namedCommands(stream, 'stream');
 
   const creating = stream
     .command('create')
@@ -115,11 +106,7 @@ const create: Action<StreamOptions & { ifNotExists?: boolean }, [string]> = asyn
   for (const note of [...retentionNotes(info, made), ...creationNotes(info)]) context.note(note);
 };
 
-const listHelp = `
-Examples:
-  logboom stream list
-  logboom stream list web/ --output json
-`;
+const listHelp = examples('list', 'list web/ --output json');
 
 const list: Action<StaleCommandOptions> = async (client, context, [prefix], options) => {
   const infos: StreamInfo[] = [];
@@ -161,11 +148,7 @@ export function streamTable(streams: readonly StreamInfo[], columns: number | un
   return formatTable(['NAME', 'PARTITION', 'RECORDS', 'FIRST SEQ', 'NEXT SEQ', 'STORED', 'LAST APPEND'], rows, columns);
 }
 
-const describeHelp = `
-Examples:
-  logboom stream describe web
-  logboom stream describe web --output json | jq .next_seq
-`;
+const describeHelp = examples('describe web', 'describe web --output json | jq .next_seq');
 
 const describe: Action<StaleCommandOptions, [string]> = async (client, context, [name], options) => {
   const { signal } = context;
@@ -233,7 +216,6 @@ const update: Action<UpdateOptions, [string]> = async (client, context, [name], 
     get: () => client.streams.get(name, { signal }),
     update: () => client.streams.update(name, { ...settings, fencingToken, expectedFencingToken, signal }),
     describe: description,
-    print: (value, text) => printResult(context, value, text),
   });
 };
 

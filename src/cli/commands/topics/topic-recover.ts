@@ -47,7 +47,8 @@ export function addRecover(topic: Command, io: CommandIo): void {
   withAction(command, io, help, (client, context, [name]: [string], options: RecoverOptions) =>
     recover(context, client, name, options).catch((error: unknown) => {
       if (io.interrupted.aborted) throw interruption(options.before);
-      if (isLogboomError(error)) advise(error);
+      const hint = isLogboomError(error) ? hintOf(error) : undefined;
+      if (hint !== undefined) setHint(error as Error, hint);
       throw error;
     }),
   );
@@ -143,36 +144,22 @@ function interruption(beforeUnixMs: number): CommandError {
   return new CommandError('INTERRUPTED', 'interrupted: the recovery is not finished', hint);
 }
 
-function advise(error: LogboomError): void {
-  const { reason, facts } = error;
+function hintOf({ reason, facts, retryable }: LogboomError): string | undefined {
   const suggested = facts['suggested_unix_ms'];
-  if (suggested !== undefined) {
-    setHint(error, `Run the command with --before ${formatTime(Number(suggested))}, when the topic had records.`);
-  } else if (reason === 'SNAPSHOT_NOT_FOUND' && facts['erasure'] !== undefined) {
-    setHint(
-      error,
-      'Records of any topic that only those snapshots had are gone. `logboom erase list` shows the erasure.',
-    );
-  } else if (reason === 'SNAPSHOT_NOT_FOUND' && facts['manifest'] === undefined) {
-    setHint(
-      error,
-      '`logboom read logboom.audit` shows when topics were changed, and `logboom snapshot list` how far the snapshots go back.',
-    );
-  } else if (reason === 'SNAPSHOT_NOT_FOUND') {
-    setHint(error, 'What was copied stays. Run the command again for what other snapshots still have.');
-  } else if (reason === 'ERASURE_PENDING') {
-    setHint(
-      error,
-      'Run the command again when `logboom erase list` shows it as done. If records were copied already, repeat the erasure on them.',
-    );
-  } else if (reason === 'HISTORY_DIVERGED') {
-    setHint(
-      error,
-      'Snapshots from before a fork are reached only by `logboom snapshot restore --before`, into another cluster.',
-    );
-  } else if (error.retryable) {
-    setHint(error, 'What came back stays. Run the command again, with the time that it has printed.');
-  } else if (reason === 'REPOSITORY_NOT_CONFIGURED') {
-    setHint(error, 'Only a repository keeps deleted records, so these cannot be recovered.');
-  }
+  if (suggested !== undefined)
+    return `Run the command with --before ${formatTime(Number(suggested))}, when the topic had records.`;
+  if (reason === 'SNAPSHOT_NOT_FOUND' && facts['erasure'] !== undefined)
+    return 'Records of any topic that only those snapshots had are gone. `logboom erase list` shows the erasure.';
+  if (reason === 'SNAPSHOT_NOT_FOUND' && facts['manifest'] === undefined)
+    return '`logboom read logboom.audit` shows when topics were changed, and `logboom snapshot list` how far the snapshots go back.';
+  if (reason === 'SNAPSHOT_NOT_FOUND')
+    return 'What was copied stays. Run the command again for what other snapshots still have.';
+  if (reason === 'ERASURE_PENDING')
+    return 'Run the command again when `logboom erase list` shows it as done. If records were copied already, repeat the erasure on them.';
+  if (reason === 'HISTORY_DIVERGED')
+    return 'Snapshots from before a fork are reached only by `logboom snapshot restore --before`, into another cluster.';
+  if (retryable) return 'What came back stays. Run the command again, with the time that it has printed.';
+  if (reason === 'REPOSITORY_NOT_CONFIGURED')
+    return 'Only a repository keeps deleted records, so these cannot be recovered.';
+  return undefined;
 }

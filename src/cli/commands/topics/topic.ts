@@ -9,8 +9,9 @@ import { setHint } from '../../common/failure.js';
 import { formatBytes, formatCount, formatFields, formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { suggestName } from '../../common/stream-names.js';
-import { NameArgument } from '../../common/name-arguments.js';
+import { namedCommands } from '../../common/name-arguments.js';
 import { withAction, type Action } from '../../common/action.js';
+import { examplesOf } from '../../common/usage.js';
 import { recordsIn } from '../deletion/forecast.js';
 import { prepareDeletion } from '../deletion/prepare-deletion.js';
 import { changeSettings } from './change-settings.js';
@@ -44,6 +45,8 @@ const hints: Partial<Record<Reason, string>> = {
   STREAM_ALREADY_EXISTS: 'Use --if-not-exists to accept the existing topic, or `logboom topic update` to change it.',
 };
 
+const examples = examplesOf('topic');
+
 const overview = `
 A topic consists of one or more shards, each of which is a stream: web, web#1
 and so on. A plain stream is a topic with one shard. If a change fails halfway,
@@ -67,11 +70,7 @@ export function addTopicCommands(program: Command, io: CommandIo): void {
     withAction(command, io, help, withHints(action));
   const finishQuery = (command: Command, action: TopicAction, help: string): Command =>
     withQueryAction(command, io, help, withHints(action));
-  const named = (name: string, description: string): Command =>
-    topic
-      .command(name)
-      .description(description)
-      .addArgument(new NameArgument('<name>', 'name of the topic', 'topic'));
+  const named = namedCommands(topic, 'topic');
 
   const creating = topic
     .command('create')
@@ -143,11 +142,7 @@ const create: TopicAction = async (client, context, [name], options) => {
   for (const note of [...retentionNotes(info, settings), ...creationNotes(info)]) context.note(note);
 };
 
-const listHelp = `
-Examples:
-  logboom topic list
-  logboom topic list web/ --output json
-`;
+const listHelp = examples('list', 'list web/ --output json');
 
 const list: Action<TopicOptions> = async (client, context, [prefix], options) => {
   const rows: string[][] = [];
@@ -182,11 +177,7 @@ function rowOf(info: TopicInfo, columns: number | undefined): string[] {
 
 const storedOf = ({ shards }: TopicInfo): number => shards.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
 
-const describeHelp = `
-Examples:
-  logboom topic describe web
-  logboom topic describe web --output json | jq '.shards[].next_seq'
-`;
+const describeHelp = examples('describe web', "describe web --output json | jq '.shards[].next_seq'");
 
 const describe: TopicAction = async (client, context, [name]) => {
   const info = await client.topics.get(name, { signal: context.signal });
@@ -236,7 +227,6 @@ const update: TopicAction = async (client, context, [name], options) => {
     get: () => client.topics.get(name, { signal }),
     update: () => client.topics.update(name, { ...settings, shards, signal }),
     describe: (info) => description(info, context.columns),
-    print: (value, text) => printResult(context, value, text),
   });
 };
 
