@@ -1,4 +1,4 @@
-export { Wal, type Wal as WriteAheadLog } from './wal.js';
+export { Wal } from './wal.js';
 export { defaultWalOptions, type WalOptions } from './options.js';
 export type * from './types.js';
 export { isWalFile } from './segment.js';

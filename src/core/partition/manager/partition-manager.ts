@@ -8,7 +8,7 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { WireMessage } from '../../raft/types.js';
 import { FlushScheduler } from '../../state-store/index.js';
-import { Wal, type PartitionLog, type WalStats, type WriteAheadLog } from '../../wal/index.js';
+import { Wal, type PartitionLog, type WalStats } from '../../wal/index.js';
 import { shuttingDown } from '../common/errors.js';
 import type { ReplicaHost } from '../common/replica-host.js';
 import { isFencing } from '../common/state-errors.js';
@@ -33,7 +33,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   readonly walHealth: WalHealth;
   readonly #environment: Environment;
   readonly #options: PartitionManagerOptions<Result, Machine>;
-  readonly #wal: WriteAheadLog;
+  readonly #wal: Wal;
   readonly #flushScheduler: FlushScheduler;
   readonly #storage: ReplicaStorage;
   readonly #factory: ReplicaFactory<Result, Machine>;
@@ -50,7 +50,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   private constructor(
     environment: Environment,
     options: PartitionManagerOptions<Result, Machine>,
-    wal: WriteAheadLog,
+    wal: Wal,
     flushScheduler: FlushScheduler,
     storage: ReplicaStorage,
   ) {
@@ -176,7 +176,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   }
 
   /** The bytes that the WAL holds in memory. The simulator checks them against their limits. */
-  get walMemory(): Pick<WriteAheadLog, 'pendingBytes' | 'cacheBytes'> {
+  get walMemory(): Pick<Wal, 'pendingBytes' | 'cacheBytes'> {
     return this.#wal;
   }
 
