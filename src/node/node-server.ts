@@ -253,7 +253,6 @@ export class NodeServer {
       drain: this.#drain.signal,
     };
     const parts: ServicesParts = {
-      ...this.#parts,
       ...common,
       partitions: member.partitions,
       nodeFacts: () => this.#facts(),
@@ -264,6 +263,10 @@ export class NodeServer {
       methodsOf: (name) => opened<NodeService<typeof name>>(opened(this.#nodeServices)[name]).methods,
       archives: () => this.#archives ?? noArchives,
       serviceFindings: (context) => this.#serviceFindings(context),
+      verifyInWorker: this.#parts.verifyInWorker,
+      proofSecret: this.#parts.proofSecret,
+      loadRule: this.#parts.loadRule,
+      checkPipelines: this.#parts.checkPipelines,
     };
     const shared = makeSharedServices(parts);
     const { ruleWorkers } = this.#parts;

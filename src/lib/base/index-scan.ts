@@ -30,8 +30,8 @@ export async function forEachPage(
   for (let from: Uint8Array = Uint8Array.of(keyspace); ;) {
     const entries = await state.scanIndex({ from, to, limit: pageEntries });
     await visit(entries);
-    const last = entries[pageEntries - 1];
-    if (last === undefined) return;
+    const last = entries.at(-1);
+    if (last === undefined || entries.length < pageEntries) return;
     from = behind(last.key);
   }
 }

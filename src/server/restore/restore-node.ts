@@ -285,6 +285,7 @@ function sizingOf(
   return adjust?.(sizing) ?? sizing;
 }
 
+/** Publishes the plan, and restores the replicas that it gives this node into the directory. */
 async function fill(
   environment: Environment,
   repository: SnapshotRepository,

@@ -82,7 +82,7 @@ export function withState(partition: PartitionView, replica: ReplicaView, state:
 
 /**
  * Makes the `apply` of a command that names a replica. Ids are never reused, so a replica with an allocated id that
- * is not in the list is gone, and the command is accepted without a change.
+ * is not in the list is gone, and the command is accepted without a change. `apply` accepts it by returning undefined.
  */
 export function onReplica(
   apply: (partition: PartitionView, replica: ReplicaView, draft: TableDraft) => RefusedResult | undefined,

@@ -27,6 +27,7 @@ function withPositions(input: PartReader, text: Buffer): WordBlocks {
   return { bytes: withOwnMemory(input), positions };
 }
 
+/** Returns where the list next has the word, or -1. */
 function placeOf({ bytes, goesBeyondAscii }: NeedleWord, text: Buffer, from: number): number {
   let place = text.indexOf(bytes, from);
   while (goesBeyondAscii && place >= 0 && (text[place + bytes.length] as number) < 0x80)

@@ -297,6 +297,19 @@ test.each(['\u0131', '\u017f', '\u212a', 'É', '。'])(
   },
 );
 
+test.each([
+  ['a dot', String.raw`{} |~ decoded "word1\\.[あ-ん]"`, 'word1.あ'],
+  ['a template', '{} | json | line_format "{{.a}}あ" |~ "word[あ-ん]"', '{"a":"word"}'],
+  [
+    'words that are not listed',
+    'user:ann',
+    `${Array.from({ length: 600 }, (_, n) => `a1b2${n.toString(26).replaceAll(/\d/g, 'z')}`).join(' ')} ，user=ann，a1b2c3`,
+  ],
+])('a character beyond ASCII is found behind %s', async (_, search, value) => {
+  const { segment } = writeLines(await temporaryDirectory(), [{ value, timeNanos: 1n, attributes: { n: '7' } }]);
+  expect((await inSegment(segment, search)).found).toEqual([7]);
+});
+
 test('the index skips the blocks that lack a short number in its field', async () => {
   const lines = Array.from({ length: 400 }, (_, n) => ({ value: `é order=${4400 + n}`, timeNanos: 1n }));
   const { segment } = writeLines(await temporaryDirectory(), lines, { blockBytes: 256 });
