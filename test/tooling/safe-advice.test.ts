@@ -44,12 +44,14 @@ function textOf(node: ts.Node): string | undefined {
   return `${textOf(node.left) ?? 'X'}${textOf(node.right) ?? 'X'}`;
 }
 
+const isRun = (node: ts.Node): boolean => ts.isCallExpression(node) && node.expression.getText().endsWith('.run');
+
 /** Help, questions and the names of operations say what a command does, and advise nothing. */
 function isDescription(node: ts.Node): boolean {
-  if (ts.isPropertyAssignment(node)) return node.name.getText() === 'flagHelp';
+  if (ts.isPropertyAssignment(node))
+    return node.name.getText() === 'flagHelp' || (node.name.getText() === 'what' && isRun(node.parent.parent));
   return (
-    ts.isCallExpression(node) &&
-    /\b(description|option|named|withNode|examples|ask|judge)$/.test(node.expression.getText())
+    ts.isCallExpression(node) && /\b(description|option|named|withNode|examples|ask)$/.test(node.expression.getText())
   );
 }
 
@@ -74,6 +76,8 @@ test.each([
   [`'Delete topic web?'`, false],
   [`'Is the disk full? Delete a topic.'`, true],
   [`command.description('delete a topic')`, false],
+  [`attempts.run({ what: 'delete an object' }, send)`, false],
+  [`report({ what: 'Delete an object.' })`, true],
 ])('the check itself judges %s', (source, isUnsafe) => {
   expect(messagesIn(source).some(beginsByDestroying)).toBe(isUnsafe);
 });
