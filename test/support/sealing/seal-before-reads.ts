@@ -7,7 +7,10 @@ import { isTieredRun } from './sealed-run.js';
 import { SealingControl } from './sealing-control.js';
 
 const control = new SealingControl((replica) => {
-  const [awaitLinearizable, propose] = [replica.awaitLinearizable.bind(replica), replica.propose.bind(replica)];
+  const awaitLinearizable = replica.awaitLinearizable.bind(replica);
+  // The method is looked up at each call, because a test may spy on it later.
+  const propose: OwnStreamsReplica['propose'] = (command) =>
+    (Object.getPrototypeOf(replica) as OwnStreamsReplica).propose.call(replica, command);
   replica.awaitLinearizable = async (signal) => {
     await awaitLinearizable(signal);
     await orAborted(seal(replica), signal);
