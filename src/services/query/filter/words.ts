@@ -150,7 +150,7 @@ let needleGrams: LetterGrams | undefined;
 
 export function wordsOf(literal: Literal): NeedleWord[] {
   const { bytes, phrases = [Buffer.from(bytes).toString()] } = literal;
-  // Other literals may be sought in a part of the line, to which a template has added the next character.
+  // Other literals may be sought in a parsed value, which can have U+FFFD where the index has an escape.
   const endsBeyondAscii = literal.goesBeyondAscii === true && literal.reach === 'decoded';
   // A character that is cut or invalid may be any in the text.
   return phrases

@@ -299,13 +299,14 @@ test.each(['\u0131', '\u017f', '\u212a', 'É', '。'])(
 
 test.each([
   ['a dot', String.raw`{} |~ decoded "word1\\.[あ-ん]"`, 'word1.あ'],
+  ['half a surrogate pair', '{} | json | line_format "{{.a}}" |~ "word[あ-\ufffd]"', String.raw`{"a":"word\ud800"}`],
   ['a template', '{} | json | line_format "{{.a}}あ" |~ "word[あ-ん]"', '{"a":"word"}'],
   [
     'words that are not listed',
     'user:ann',
     `${Array.from({ length: 600 }, (_, n) => `a1b2${n.toString(26).replaceAll(/\d/g, 'z')}`).join(' ')} ，user=ann，a1b2c3`,
   ],
-])('a character beyond ASCII is found behind %s', async (_, search, value) => {
+])('a character beyond ASCII is found with %s', async (_, search, value) => {
   const { segment } = writeLines(await temporaryDirectory(), [{ value, timeNanos: 1n, attributes: { n: '7' } }]);
   expect((await inSegment(segment, search)).found).toEqual([7]);
 });
