@@ -226,7 +226,10 @@ export const events = {
         async finish() {
           const { name, model } = topics[0]!;
           await cluster.start();
-          await untilForked(scene, topics.slice(0, 1));
+          // Each stream gets its epoch in an entry of its own. Until then, a Kafka consumer would read on at its old offset.
+          // A running state has trimmed all of its stream, so nothing is left to compare, and it gets no epoch.
+          const comparable = topics.filter(({ isSpared }) => !isSpared);
+          await untilForked(scene, comparable);
           // The command calls node 1 at its advertised address.
           scene.openGates();
           await eventually(() => scene.run('partition', 'salvage', '--topic', 'salvaged'));
