@@ -123,13 +123,17 @@ test('pages are exact among equal times while appends go on and a leader is kill
 });
 
 test("shared searches and statements equal the leader's own through a merge, an erasure and a kill", async () => {
-  const sealing = { segmentBatches: 2, intervalMs: 50, mergeIntervalMs: 100, segmentBytes: '64KiB' };
+  // Only segments of half the full size are merged, and two batches of the last round's lines must stay below that.
+  const sealing = { segmentBatches: 2, intervalMs: 50, mergeIntervalMs: 100, segmentBytes: '96KiB' };
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1, sealing, query: { blockBytes: '4KiB' } });
   await cluster.start();
   const client = cluster.client({ deadlineMs: 30_000 });
   await eventually(() => client.topics.create('web', { ifNotExists: true }));
   const sum = async (host: ServerHost, name: string, labels?: string): Promise<number> =>
     (await host.metrics()).sum(name, labels);
+  /** All nodes count, because the leader may change. */
+  const merges = async (): Promise<number> =>
+    (await Promise.all(cluster.hosts.map((host) => sum(host, 'logboom_sealing_merges_total')))).reduce((a, b) => a + b);
   const lineOf = (seq: number): string => `${seq % 97 === 0 ? 'rare' : 'usual'} id=${seq} ${seq.toString(2).repeat(9)}`;
   let [total, kept] = [0, [] as number[]];
   async function append(batches: number): Promise<void> {
@@ -196,11 +200,12 @@ test("shared searches and statements equal the leader's own through a merge, an 
   }
 
   for (let round = 0; round < rounds(1, 4); round += 1) {
+    const mergesBefore = await merges();
     await append(50);
-    const leader = cluster.node(await leaderOfShard(cluster, client, 0));
-    await expect.poll(() => sum(leader, 'logboom_sealing_merges_total')).toBeGreaterThan(0);
+    await expect.poll(merges).toBeGreaterThan(mergesBefore);
     await compare();
 
+    const leader = cluster.node(await leaderOfShard(cluster, client, 0));
     const follower = cluster.hosts.find((host) => host !== leader)!;
     const erased = new Set(rare().filter((_, at) => at % 20 === round));
     // The follower wakes up without the erasure, and is asked for shares at once.
