@@ -11,6 +11,8 @@ export class DuplicateChecker {
   readonly #verdict: Verdict;
   /** The key is the stream's epoch and the record, because a restore may take back what its writer knew. */
   readonly #seqs = new Map<string, number>();
+  /** The stream has said that it cannot recognize these audit events any more. Their sender warns, and sends them again. */
+  readonly #forgotten = new Set<string>();
 
   constructor(verdict: Verdict) {
     this.#verdict = verdict;
@@ -18,15 +20,20 @@ export class DuplicateChecker {
 
   /** Call it once for each entry. */
   applied(entry: Uint8Array, result: StreamsResult): void {
-    if (result.type !== 'appended' || result.repeated) return;
+    const isForgotten = result.type === 'refused' && result.facts['receipt'] === 'expired';
+    if (!isForgotten && (result.type !== 'appended' || result.repeated)) return;
     const { command } = decodeCommand(entry);
     if (command.type !== 'append' || command.id === undefined) return;
     for (const [index, value] of valuesOf(command).entries()) {
       const event = isAuditEvent(value) ? `${command.id.sender} ${command.id.number + index}` : '';
+      if (result.type !== 'appended') {
+        if (event !== '') this.#forgotten.add(event);
+        continue;
+      }
       const key = `${result.streamEpoch} ${event} ${value}`;
       const [first, seq] = [this.#seqs.get(key), result.firstSeq + index];
       // Two events of one batch may be alike.
-      const holds = first === undefined || first >= result.firstSeq;
+      const holds = this.#forgotten.delete(event) || first === undefined || first >= result.firstSeq;
       this.#verdict.require(holds, 'nodes-add-no-duplicate', () => `${value} is at seq ${first} and at seq ${seq}`);
       this.#seqs.set(key, seq);
     }

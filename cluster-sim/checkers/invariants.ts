@@ -55,7 +55,7 @@ export const invariants = {
   'fences-hold':
     'Once a fencing token or producer epoch is in force, no earlier one stores a record. A writer without a successor is never fenced.',
   'nodes-add-no-duplicate':
-    'An append with an id is stored once, however often and to whichever leader it is sent. So are audit events, samples and the changes of alerts.',
+    'An append with an id is stored once, however often and to whichever leader it is sent. So are samples, the changes of alerts, and audit events whose receipts have not expired.',
   'labels-are-kept':
     'A record is read with the labels that it was appended with, either in the labels codec or as attributes.',
   'leader-commits-its-own-term': 'A leader counts replicas only to commit entries of its own term (Raft 5.4.2).',
