@@ -228,7 +228,7 @@ export const events = {
           await cluster.start();
           // Each stream gets its epoch in an entry of its own. Until then, a Kafka consumer would read on at its old offset.
           // A running state has trimmed all of its stream, so nothing is left to compare, and it gets no epoch.
-          const comparable = topics.filter(({ isSpared }) => !isSpared);
+          const comparable = topics.filter((topic) => !topic.name.startsWith('state-running-'));
           await untilForked(scene, comparable);
           // The command calls node 1 at its advertised address.
           scene.openGates();
