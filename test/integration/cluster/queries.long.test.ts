@@ -123,7 +123,7 @@ test('pages are exact among equal times while appends go on and a leader is kill
 });
 
 test("shared searches and statements equal the leader's own through a merge, an erasure and a kill", async () => {
-  // Only segments of half the full size are merged, and two batches of the last round's lines must stay below that.
+  // Only segments of at most half the full size are merged, so two batches of the longest lines must stay below that.
   const sealing = { segmentBatches: 2, intervalMs: 50, mergeIntervalMs: 100, segmentBytes: '96KiB' };
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1, sealing, query: { blockBytes: '4KiB' } });
   await cluster.start();
