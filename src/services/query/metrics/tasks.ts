@@ -1,4 +1,5 @@
 /** The query pool's tasks for the part of a metric query that follows the scan. */
+import { floorDivide } from '../../../lib/base/bigints.js';
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { QueryResponse, ResultType } from '../../../lib/proto/generated/logboom/v1/query.js';
@@ -101,10 +102,9 @@ export const joinSeriesTask: Task<
 };
 
 function timesMsOf({ firstNanos, stepNanos, count }: EvaluationSteps): number[] {
-  return Array.from({ length: count }, (_, step) => {
-    const nanos = firstNanos + BigInt(step) * stepNanos;
-    return Number(nanos / 1_000_000n) - (nanos % 1_000_000n < 0n ? 1 : 0);
-  });
+  return Array.from({ length: count }, (_, step) =>
+    Number(floorDivide(firstNanos + BigInt(step) * stepNanos, 1_000_000n)),
+  );
 }
 
 function encodeSeries(result: readonly TimedSeries[]): Uint8Array[] {

@@ -1,4 +1,5 @@
 /** The windows of a range aggregation, one for each step, and the intervals between their edges. */
+import { greatest, least } from '../../../lib/base/bigints.js';
 import { allTime, type TimeRange } from '../common/records.js';
 import type { EvaluationSteps } from '../common/shard-search.js';
 import type { RangeAggregation } from '../common/syntax.js';
@@ -8,9 +9,6 @@ export interface Interval extends TimeRange {
   /** Later intervals have greater keys. The key is undefined if the interval is in no window. */
   readonly key: number | undefined;
 }
-
-const least = (a: bigint, b: bigint): bigint => (a < b ? a : b);
-const greatest = (a: bigint, b: bigint): bigint => (a > b ? a : b);
 
 /** The window (T - range, T] is [T - range + 1, T + 1). */
 function firstStartOf(leaf: RangeAggregation, steps: EvaluationSteps): bigint {

@@ -3,6 +3,7 @@
  * lines; this thread handles bytes.
  */
 import { orAborted } from '../../../lib/async/abort.js';
+import { floorDivide, greatest, least } from '../../../lib/base/bigints.js';
 import type { TaskName } from '../../../lib/platform/worker-pool.js';
 import type { FindPatternsRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { ServiceMethods } from '../../../server/api/index.js';
@@ -73,9 +74,7 @@ interface Ranges {
   readonly before?: TimeRange;
 }
 
-const least = (a: bigint, b: bigint): bigint => (a < b ? a : b);
-const most = (a: bigint, b: bigint): bigint => (a > b ? a : b);
-const floorTo = (nanos: bigint, unit: bigint): bigint => nanos - (((nanos % unit) + unit) % unit);
+const floorTo = (nanos: bigint, unit: bigint): bigint => floorDivide(nanos, unit) * unit;
 
 /**
  * Replaces a missing bound with the time of the oldest or newest record. A range that has only a start extends at least
@@ -86,14 +85,14 @@ async function boundedRange(source: PatternSource, asked: TimeRange, nowNanos: b
   const hasStart = startNanos > allTime.startNanos;
   if (endNanos === allTime.endNanos) {
     const lastNanos = (await outermostNanos(source, asked, 'backward')) ?? nowNanos;
-    endNanos = least(allTime.endNanos - 1n, hasStart ? most(lastNanos + 1n, nowNanos) : lastNanos + 1n);
+    endNanos = least(allTime.endNanos - 1n, hasStart ? greatest(lastNanos + 1n, nowNanos) : lastNanos + 1n);
   }
   if (!hasStart)
-    startNanos = most(
+    startNanos = greatest(
       startNanos,
       floorTo((await outermostNanos(source, asked, 'forward')) ?? endNanos, msToNanos(1000)),
     );
-  return { startNanos, endNanos: most(startNanos, endNanos) };
+  return { startNanos, endNanos: greatest(startNanos, endNanos) };
 }
 
 /**
@@ -108,12 +107,12 @@ async function comparedRanges(
 ): Promise<Ranges> {
   const endNanos = least(asked.endNanos, nowNanos);
   const hasStart = asked.startNanos > allTime.startNanos;
-  const startNanos = hasStart ? asked.startNanos : most(allTime.startNanos, endNanos - msToNanos(compareMs));
-  const wanted = { startNanos: most(allTime.startNanos, startNanos - msToNanos(compareMs)), endNanos: startNanos };
+  const startNanos = hasStart ? asked.startNanos : greatest(allTime.startNanos, endNanos - msToNanos(compareMs));
+  const wanted = { startNanos: greatest(allTime.startNanos, startNanos - msToNanos(compareMs)), endNanos: startNanos };
   // The oldest record of all may be in the repository, so this looks for the nearest ones.
   const hasEarlier =
     (await outermostNanos(source, { ...allTime, endNanos: wanted.startNanos }, 'backward')) !== undefined;
-  const range = { startNanos, endNanos: most(startNanos, endNanos) };
+  const range = { startNanos, endNanos: greatest(startNanos, endNanos) };
   if (hasEarlier) return { range, before: wanted };
   const firstNanos = await outermostNanos(source, { ...wanted, endNanos: range.endNanos }, 'forward');
   if (firstNanos === undefined) return { range, before: { startNanos, endNanos: startNanos } };
@@ -121,7 +120,7 @@ async function comparedRanges(
     return { range, before: { startNanos: least(firstNanos, startNanos), endNanos: startNanos } };
   // The topics are too young for two such periods, and the caller has chosen no start. Each period gets half of the
   // available time.
-  const middleNanos = most(firstNanos, floorTo((firstNanos + endNanos) / 2n, msToNanos(1000)));
+  const middleNanos = greatest(firstNanos, floorTo((firstNanos + endNanos) / 2n, msToNanos(1000)));
   return { range: { startNanos: middleNanos, endNanos }, before: { startNanos: firstNanos, endNanos: middleNanos } };
 }
 
@@ -153,7 +152,7 @@ async function readWithinLimits(
     const now = await read(range, stepMs, before === undefined ? budget : Math.ceil(budget / 2));
     const earlier = before && (await read(before, usualStepMs(lengthMsOf(before)), budget - usage.records));
     if (usage.bytes <= usage.bytesMax)
-      return { now, before: earlier, startUnixMs: Number(floorTo(range.startNanos, msToNanos(1)) / msToNanos(1)) };
+      return { now, before: earlier, startUnixMs: Number(floorDivide(range.startNanos, msToNanos(1))) };
     if (budget === 1) throw limitExceeded('query.resultBytes', resultBytes, 'The records have too many labels', narrow);
     budget = Math.max(1, Math.floor(Math.min(budget, usage.records) / 2));
   }

@@ -4,7 +4,6 @@ import {
   dateText,
   epochDays,
   epochMicros,
-  floorDivide,
   intervalText,
   numericBinary,
   timestampText,
@@ -21,6 +20,7 @@ import type {
   DuckDBTimeValue,
   DuckDBValue,
 } from '@duckdb/node-api';
+import { floorDivide } from '../../../lib/base/bigints.js';
 import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
 import { kib } from '../../../lib/base/units.js';
 

@@ -1,4 +1,5 @@
 /** Text and binary forms of numbers and times, which results and parameters share. */
+import { floorDivide } from '../../../lib/base/bigints.js';
 
 /** PostgreSQL counts from 2000-01-01, and DuckDB from 1970-01-01. */
 export const epochDays = 10_957;
@@ -28,10 +29,6 @@ export function timeText(micros: bigint): string {
   const fraction = `.${String(micros % 1_000_000n).padStart(6, '0')}`.replace(/\.?0*$/, '');
   const clock = [Math.floor(seconds / 3600), Math.floor(seconds / 60) % 60, seconds % 60];
   return clock.map(twoDigits).join(':') + fraction;
-}
-
-export function floorDivide(value: bigint, by: bigint): bigint {
-  return value / by - (value % by < 0n ? 1n : 0n);
 }
 
 export function timestampText(micros: bigint, zone: string): string {

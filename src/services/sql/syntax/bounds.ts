@@ -3,6 +3,7 @@
  * must never narrow them.
  */
 import { randomBytes } from 'node:crypto';
+import { greatest, least } from '../../../lib/base/bigints.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { allTime } from '../../query/common/records.js';
 import { pipelineOf } from '../../query/for-tasks.js';
@@ -67,8 +68,6 @@ const groupsMax = 8;
 const alternativesMax = 24;
 const literalCharactersMax = 200;
 
-const least = (a: bigint, b: bigint): bigint => (a < b ? a : b);
-const greatest = (a: bigint, b: bigint): bigint => (a > b ? a : b);
 const overlap = (a: ClosedInterval, b: ClosedInterval): ClosedInterval => [greatest(a[0], b[0]), least(a[1], b[1])];
 const hull = (a: ClosedInterval, b: ClosedInterval): ClosedInterval => [least(a[0], b[0]), greatest(a[1], b[1])];
 const union = (a: readonly string[], b: readonly string[]): string[] => [...new Set([...a, ...b])];

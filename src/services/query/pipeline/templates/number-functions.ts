@@ -1,4 +1,5 @@
 /** The functions of templates that work on numbers and times. */
+import { floorDivide, greatest, least } from '../../../../lib/base/bigints.js';
 import { findTimeZone, type TimeZone } from '../../../../lib/parsers/time/time-zone.js';
 import { parseLogqlBytes, parseDurationSeconds } from '../units.js';
 import { fixed, variadic, type Functions, type TemplateFunction } from './function.js';
@@ -21,8 +22,8 @@ export const numberFunctions: Functions = {
   mul: integers(1, (a, b) => a * b),
   div: integers(2, (a, b) => a / divisor(b)),
   mod: integers(2, (a, b) => a % divisor(b)),
-  max: integers(1, (a, b) => (a > b ? a : b)),
-  min: integers(1, (a, b) => (a < b ? a : b)),
+  max: integers(1, greatest),
+  min: integers(1, least),
   addf: floats((a, b) => a + b),
   subf: floats((a, b) => a - b),
   mulf: floats((a, b) => a * b),
@@ -43,8 +44,8 @@ export const numberFunctions: Functions = {
   date: fixed(['text', 'time'], formatGoTime),
   toDate: fixed(['text', 'text'], (layout, text) => toDate(layout, 'UTC', text)),
   toDateInZone: fixed(['text', 'text', 'text'], toDate),
-  unixEpoch: fixed(['time'], (nanos) => wholeUnits(nanos, 1_000_000_000n)),
-  unixEpochMillis: fixed(['time'], (nanos) => wholeUnits(nanos, 1_000_000n)),
+  unixEpoch: fixed(['time'], (nanos) => String(floorDivide(nanos, 1_000_000_000n))),
+  unixEpochMillis: fixed(['time'], (nanos) => String(floorDivide(nanos, 1_000_000n))),
   unixEpochNanos: fixed(['time'], (nanos) => String(nanos)),
   unixToTime: fixed(['text'], (text) => {
     const unit = /^\d+$/.test(text) ? nanosByDigits.get(text.length) : undefined;
@@ -75,11 +76,6 @@ function divisor<T extends bigint | number>(value: T): T {
 function withoutNoise(result: number, a: number, b: number): number {
   const short = (value: number): number => Number(value.toPrecision(15));
   return Math.abs(result) < 1e9 && short(a) === a && short(b) === b ? short(result) : result;
-}
-
-/** Rounds down, also for negative times. */
-function wholeUnits(nanos: bigint, unit: bigint): string {
-  return String(nanos / unit - (nanos % unit < 0n ? 1n : 0n));
 }
 
 const zonesMax = 64;
