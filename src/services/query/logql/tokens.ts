@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { wholeProduct } from '../common/decimals.js';
 import { invalidQuery } from '../common/errors.js';
 import { filterScopes, type FilterScope } from '../common/syntax.js';
+import { namedEscapes } from './words.js';
 
 /** These limits bound the depth of the tree. Not far above them, Lezer gives up on long chains of operators. */
 const limits = { characters: 128 * 1024, operators: 300, parentheses: 128 };
@@ -145,18 +146,6 @@ function strayCharacter(query: string, position: number): string {
   return `Unexpected ${quotedExcerpt(character)}. Text to search for goes in quotes: {} |= "text".`;
 }
 
-const namedEscapes: Readonly<Record<string, string>> = {
-  a: '\x07',
-  b: '\b',
-  f: '\f',
-  n: '\n',
-  r: '\r',
-  t: '\t',
-  v: '\v',
-  '\\': '\\',
-  '"': '"',
-};
-
 /** As in Go, `\x` and octal escapes are bytes, of which several may make one character. */
 function unquote(query: string, position: number, text: string): string {
   const body = text.slice(1, -1);
@@ -164,7 +153,7 @@ function unquote(query: string, position: number, text: string): string {
   const escapes = /(?:\\x[\da-fA-F]{2}|\\[0-3][0-7]{2})+|\\u[\da-fA-F]{4}|\\U[\da-fA-F]{8}|\\./gu;
   return body.replaceAll(escapes, (escape: string, offset: number) => {
     const at = position + 1 + offset;
-    const named = namedEscapes[escape.slice(1)];
+    const named = namedEscapes.get(escape.slice(1));
     if (named !== undefined) return named;
     if (/^\\[uU]./.test(escape)) {
       const code = parseInt(escape.slice(2), 16);

@@ -31,3 +31,8 @@ export const keywords: ReadonlySet<string> = new Set([
   ...vectorFunctions,
   ...setOf('and or unless bool offset vector label_replace ip bytes duration duration_seconds'),
 ]);
+
+/** The characters that a backslash and a letter stand for, in the strings of a query and of its templates. */
+export const namedEscapes: ReadonlyMap<string, string> = new Map(
+  Object.entries({ a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', '\\': '\\', '"': '"' }),
+);

@@ -1,12 +1,11 @@
 /** Go's `printf`, with the verbs `v s q d b o x X c f F e E g t`. A verb that does not fit its value is marked in the text. */
+import { namedEscapes } from '../../logql/words.js';
 import type { Budget, TemplateValue } from './values.js';
 import { charactersOf, exponential, sliceCharacters, templateTextOf, typeOf } from './values.js';
 
 const bases: ReadonlyMap<string, number> = new Map(Object.entries({ v: 10, d: 10, b: 2, o: 8, x: 16, X: 16 }));
 const prefixes: ReadonlyMap<string, string> = new Map(Object.entries({ b: '0b', o: '0', x: '0x', X: '0X' }));
-const escapes: ReadonlyMap<string, string> = new Map(
-  [...'\x07\b\f\n\r\t\v"\\'].map((character, index) => [character, `\\${'abfnrtv"\\'.charAt(index)}`]),
-);
+const escapes = new Map([...namedEscapes].map(([letter, character]) => [character, `\\${letter}`]));
 /** JavaScript formats at most this many digits. */
 const digitsMax = 100;
 

@@ -1,4 +1,5 @@
 /** Splits a Go template into text and the words of its actions. */
+import { namedEscapes } from '../../logql/words.js';
 
 export interface TemplateToken {
   /** `open` and `close` are the braces of an action. `stop` follows the last token. */
@@ -22,9 +23,6 @@ const words = [
   ['sign', /\s*(?::=|[=|(),])/y],
 ] as const;
 const opening = /\{\{(-\s)?(\/\*)?/y;
-const escapes: ReadonlyMap<string, string> = new Map(
-  Object.entries({ a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', '\\': '\\', '"': '"' }),
-);
 
 export function tokensOf(template: string, refuse: Refuse): TemplateToken[] {
   const tokens: TemplateToken[] = [];
@@ -80,7 +78,9 @@ function unquote(quoted: string, invalid: () => Error): string {
     if (bytes !== undefined) return Buffer.from(bytes.split('\\').slice(1).map(byteOf)).toString();
     const code = Number.parseInt(point?.slice(1) ?? '', 16);
     const text =
-      code < 0xd800 || (code > 0xdfff && code <= 0x10ffff) ? String.fromCodePoint(code) : escapes.get(letter ?? '');
+      code < 0xd800 || (code > 0xdfff && code <= 0x10ffff)
+        ? String.fromCodePoint(code)
+        : namedEscapes.get(letter ?? '');
     if (text === undefined) throw invalid();
     return text;
   });
