@@ -1,10 +1,9 @@
 /** `ip("10.0.0.0/8")`: finds the addresses of a network or a range in a text. */
 import { isIPv4, isIPv6 } from 'node:net';
 import { invalidQuery } from '../common/errors.js';
-import type { Literal } from '../common/records.js';
 import { quotedExcerpt } from '../logql/tokens.js';
 import { literalOf, type LineBytes } from './needle.js';
-import type { StagePosition } from './stage.js';
+import type { LineMatcher, StagePosition } from './stage.js';
 
 interface Address {
   readonly bits: 32 | 128;
@@ -30,10 +29,7 @@ const isOfIpv4 = (byte: number): boolean => isDigit(byte) || byte === dot;
 const isOfIpv6 = (byte: number): boolean => isOfIpv4(byte) || byte === colon || isLetter(byte, 0x66);
 
 /** @param pattern an address, a network such as `10.0.0.0/8`, or a range such as `10.0.0.5-10.0.0.9` */
-export function compileIp(
-  pattern: string,
-  { text, position }: StagePosition,
-): { testLine(line: LineBytes): boolean; required: Literal[][]; matchesEverything: boolean } {
+export function compileIp(pattern: string, { text, position }: StagePosition): LineMatcher {
   const range = rangeOf(pattern);
   if (range === undefined) {
     const forms = 'an address, a network such as 10.0.0.0/8, or a rising range such as 10.0.0.5-10.0.0.9';

@@ -16,18 +16,9 @@ import { literalOf, Needle, type LineBytes } from './needle.js';
 import { compilePatternFilter } from './pattern.js';
 import { compileRegexp } from './regexp/regexp.js';
 import { sentFieldsOf } from './sent-values.js';
-import type { CompiledStage, StagePosition, View } from './stage.js';
+import type { CompiledStage, LineMatcher, StagePosition, View } from './stage.js';
 
 type LineFilter = Stage & { readonly type: 'line-filter' };
-
-export interface LineMatcher {
-  testLine(line: LineBytes): boolean;
-  /** A line that passes contains one literal of each group. The most selective group is first. */
-  readonly required: readonly (readonly Literal[])[];
-  /** If this is defined, a line passes exactly when it contains one of these. */
-  readonly equivalent?: readonly Literal[] | undefined;
-  readonly matchesEverything: boolean;
-}
 
 export function compileLineFilter(filter: LineFilter, place: StagePosition, input: View): CompiledStage {
   const stage = compileFilter(filter, place, input);

@@ -2,9 +2,9 @@
 import { invalidQuery } from '../common/errors.js';
 import { isLokiMode } from '../common/modes.js';
 import type { Literal } from '../common/records.js';
-import { literalOf, Needle, type LineBytes } from './needle.js';
+import { literalOf, Needle } from './needle.js';
 import { setLineRange, type StageParser } from './parser.js';
-import type { StagePosition } from './stage.js';
+import type { LineMatcher, StagePosition } from './stage.js';
 
 const unnamed = '_';
 
@@ -78,10 +78,7 @@ export function patternParser(expression: string, place: StagePosition): StagePa
 }
 
 /** The pattern must match the whole line. `<_>` matches any text, which in Loki mode must have at least one byte. */
-export function compilePatternFilter(
-  expression: string,
-  place: StagePosition,
-): { testLine(line: LineBytes): boolean; required: Literal[][]; matchesEverything: boolean } {
+export function compilePatternFilter(expression: string, place: StagePosition): LineMatcher {
   const { literals, captures } = parsePattern(expression, place);
   const named = captures.find((name) => name !== unnamed);
   if (named !== undefined)

@@ -153,6 +153,15 @@ export interface CompiledStage {
   readonly equivalent?: readonly Literal[] | undefined;
 }
 
+export interface LineMatcher {
+  testLine(line: LineBytes): boolean;
+  /** A line that passes contains one literal of each group. The most selective group is first. */
+  readonly required: readonly (readonly Literal[])[];
+  /** If this is defined, a line passes exactly when it contains one of these. */
+  readonly equivalent?: readonly Literal[] | undefined;
+  readonly matchesEverything: boolean;
+}
+
 /** A query that is being compiled. Its regular expressions share one limit, and `regexps` counts their use of it. */
 export interface Compilation {
   readonly text: string;
