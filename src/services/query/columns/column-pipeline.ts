@@ -271,5 +271,5 @@ function narrowToValue(rows: BlockRows, value: RequiredValue): void {
         !isFound((bounds[row] as number) - textStart, (bounds[row + 1] as number) - textStart)
       )
         states[row] = rejected;
-  rows.runs = rows.runs.filter((run) => rows.hasRowsIn(run));
+  dropEmptyRuns(rows);
 }

@@ -2,8 +2,9 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { topicLabel, type Labels, type PipelineEntry, type TimeRange } from '../common/records.js';
 import type { EvaluationSteps } from '../common/shard-search.js';
-import type { Grouping, LabelFilter, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
+import type { Grouping, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
+import { namesInFilter } from '../pipeline/effects.js';
 import { impliedNamesOf, type ImpliedNames } from '../pipeline/implied.js';
 import { partlyRead } from '../pipeline/json.js';
 import { compileLabelFilter } from '../pipeline/pipeline.js';
@@ -218,14 +219,10 @@ export class SampleCollector {
 
 function readsError(stage: Stage): boolean {
   const inTemplate = (template: string): boolean => /\{\{[^}]*\.__error__\b/.test(template);
-  if (stage.type === 'label-filter') return namesError(stage.filter);
+  if (stage.type === 'label-filter') return namesInFilter(stage.filter).includes(errorLabel);
   if (stage.type === 'line-format') return inTemplate(stage.template);
   if (stage.type !== 'label-format') return false;
   return stage.assignments.some((each) =>
     'from' in each ? each.from === errorLabel : 'template' in each && inTemplate(each.template),
   );
-}
-
-function namesError(filter: LabelFilter): boolean {
-  return 'left' in filter ? namesError(filter.left) || namesError(filter.right) : filter.name === errorLabel;
 }

@@ -1,6 +1,7 @@
 /** The operators of JSON. */
 import { kindOf } from './kinds.js';
 import { call, converted, knownText, macro, string, unsupported, warned, withOperands } from './nodes.js';
+import { selectionOf } from '../syntax/constants.js';
 import type { SqlNode } from '../syntax/tree.js';
 
 /** DuckDB's paths `$.a` and `$[0]` stay paths. Its other notations would hide keys such as `$id`, `/health` or `*`. */
@@ -30,13 +31,7 @@ export const jsonPath = (node: SqlNode, operator: string, json: SqlNode, keys: r
 /** Returns the query for `jsonb_each` and its relatives. DuckDB's own `json_each` stays as it is. */
 export function jsonEachQuery(json: SqlNode, asText: boolean): SqlNode {
   const values = call(asText ? 'json_extract_string' : 'json_extract', json, string('$.*'));
-  return {
-    type: 'SELECT_NODE',
-    cte_map: { map: [] },
-    select_list: [macro('json_object_keys', json), values].map((list) => call('unnest', list)),
-    from_table: { type: 'EMPTY' },
-    aggregate_handling: 'STANDARD_HANDLING',
-  };
+  return selectionOf([macro('json_object_keys', json), values].map((list) => call('unnest', list)));
 }
 
 /**
