@@ -7,7 +7,7 @@ import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import { namesInFilter } from '../pipeline/effects.js';
 import { impliedNamesOf, type ImpliedNames } from '../pipeline/implied.js';
 import { partlyRead } from '../pipeline/json.js';
-import { compileLabelFilter } from '../pipeline/pipeline.js';
+import { compileLabelFilter } from '../pipeline/label-filter.js';
 import { checkLength } from '../pipeline/plain-entry.js';
 import { errorDetailsLabel, errorLabel } from '../pipeline/stage.js';
 import { parseLogqlBytes, parseDurationSeconds, parseNumber } from '../pipeline/units.js';
@@ -47,8 +47,8 @@ export class SampleCollector {
   /** The names are distinct and sorted. */
   readonly grouping: Grouping;
   readonly #steps: EvaluationSteps;
-  /** The shard of the records that are added next. */
-  shard: number;
+  /** The shard of the records that are added next, which breaks ties between records with the same time. */
+  shard = 0;
   readonly table: SampleTable;
   /** See `sourceLabelsOf`. */
   readonly sourceLabels: ReadonlySet<string> | undefined;
@@ -65,18 +65,14 @@ export class SampleCollector {
   #cacheNodes = 0;
   readonly #key = new SeriesKey();
 
-  /**
-   * @param leaf the position among the query's range aggregations, counted from the left and from 0
-   * @param shard the shard of the records, which breaks ties between records with the same time
-   */
-  constructor(text: string, query: MetricQuery, leaf: number, steps: EvaluationSteps, limits: SampleLimits, shard = 0) {
+  /** @param leaf the position among the query's range aggregations, counted from the left and from 0 */
+  constructor(text: string, query: MetricQuery, leaf: number, steps: EvaluationSteps, limits: SampleLimits) {
     const { range, grouping } = leafAt(query, leaf);
     this.time = timeOfLeaf(range, steps);
     this.#leaf = range;
     this.grouping = { mode: grouping.mode, names: [...new Set(grouping.names)].sort() };
     this.sourceLabels = sourceLabelsOf(text, { range, grouping });
     this.#steps = steps;
-    this.shard = shard;
     this.table = new SampleTable(range, limits);
     this.countsBytes = countsBytes(range);
     this.mayFail = mayFail(text, { range, grouping });

@@ -34,8 +34,6 @@ import {
   type View,
 } from './stage.js';
 
-export { compileLabelFilter } from './label-filter.js';
-
 /**
  * @param text the query, for the positions in errors
  * @param query must be the same object for all parts of a metric query

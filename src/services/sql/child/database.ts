@@ -98,7 +98,7 @@ export class Database {
     return prepared;
   }
 
-  register(tableFunction: DuckDBTableFunction, scalarFunctions: readonly DuckDBScalarFunction[] = []): void {
+  register(tableFunction: DuckDBTableFunction, scalarFunctions: readonly DuckDBScalarFunction[]): void {
     for (const each of scalarFunctions) this.#connection.registerScalarFunction(each);
     this.#connection.registerTableFunction(tableFunction);
   }

@@ -15,7 +15,7 @@ import type { TestRecord } from '../records/batches.js';
 import { eachEntry, limits, metricQuery, nanos, partialsOf, run, seriesOf, stepsOf } from './support.js';
 
 const collectorOf = (text: string, steps = stepsOf(60), shard = 0): SampleCollector =>
-  new SampleCollector(text, metricQuery(text), 0, steps, limits, shard);
+  Object.assign(new SampleCollector(text, metricQuery(text), 0, steps, limits), { shard });
 
 const traced = Array.from({ length: 20 }, (_, index) => ({
   timeNanos: nanos(index + 1),

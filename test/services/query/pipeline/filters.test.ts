@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parseQuery } from '../../../../src/services/query/logql/parse.js';
-import { compileLabelFilter } from '../../../../src/services/query/pipeline/pipeline.js';
+import { compileLabelFilter } from '../../../../src/services/query/pipeline/label-filter.js';
 import { parseLogqlBytes, parseDurationSeconds, parseNumber } from '../../../../src/services/query/pipeline/units.js';
 import { labelsOf, pipelineOf, recordOf, refusalOf, run } from './records.js';
 

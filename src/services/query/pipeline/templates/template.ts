@@ -273,7 +273,7 @@ class Compiler {
   #command(piped: Expression | undefined): Expression {
     const first = this.#peek();
     const isCall = first.kind === 'name' && !constants.has(first.text);
-    if (isCall) this.#function(this.#next());
+    if (isCall) this.#requireFunction(this.#next());
     const operands = isCall ? [] : [this.#operand()];
     while (!this.#is('}}') && !this.#is('|') && !this.#is(')')) {
       if (!isCall) throw this.#invalid(this.#peek(), 'gives an argument to something that is not a function.');
@@ -284,12 +284,11 @@ class Compiler {
     return operands[0] as Expression;
   }
 
-  /** Looks up the function whose name was just read. Returns undefined for `and` and `or`. */
-  #function(name: TemplateToken): TemplateFunction | undefined {
-    const found = this.#dialect.functions.get(name.text);
-    if (found === undefined && name.text !== 'and' && name.text !== 'or') throw this.#unsupported(name, 'function');
+  /** Checks the name of a function that was just read. `and` and `or` are part of the language. */
+  #requireFunction(name: TemplateToken): void {
+    const isKnown = this.#dialect.functions.has(name.text);
+    if (!isKnown && name.text !== 'and' && name.text !== 'or') throw this.#unsupported(name, 'function');
     if (this.#isAtField()) throw this.#unsupported(this.#peek(), 'method');
-    return found;
   }
 
   #call(name: TemplateToken, operands: readonly Expression[]): Expression {
@@ -321,7 +320,7 @@ class Compiler {
     if (kind === 'number') return constant(this.#number(token));
     if (kind === 'name' && constants.has(text)) return constant(constants.get(text) ?? null);
     if (kind === 'name') {
-      this.#function(token);
+      this.#requireFunction(token);
       return this.#call(token, []);
     }
     let base: Expression;
