@@ -373,4 +373,13 @@ export const storedSeeds: readonly StoredSeed[] = [
     merges: true,
     found: "an unreachable node waited for its next calm check when a peer's report was missing (peer-checks.ts)",
   },
+  {
+    seed: 1556307923,
+    profile: 'groups',
+    durationMs: 60_000,
+    seals: true,
+    reindexes: true,
+    merges: true,
+    found: "after a power loss, pings on its peers' old connections made a node unfit (receiver-check.ts)",
+  },
 ];

@@ -65,9 +65,16 @@ export class ReceiverCheck {
     const { channels, headers } = this.#parts;
     const client = channels.to(node.address);
     const hasAdvanced = channels.watchProgress(node.address);
+    const wasConnected = client.getChannel().getConnectivityState(false) === connectivityState.READY;
+    const call = (signal: AbortSignal): Promise<Buffer> =>
+      unaryCall(client, pingPath, Buffer.alloc(0), headers(node, undefined), { signal });
     try {
       await this.#within(timeoutMs, (signal) =>
-        unaryCall(client, pingPath, Buffer.alloc(0), headers(node, undefined), { signal }),
+        call(signal).catch((error: unknown) => {
+          // A connection from before a machine's reboot breaks at its first use, although the node is back.
+          if (wasConnected && (error as ServiceError).code === status.UNAVAILABLE) return call(signal);
+          throw error;
+        }),
       );
       this.#confirmed.set(client, node.nodeId);
       return undefined;

@@ -1,5 +1,7 @@
 /** Calls between nodes at whose address somebody else answers. */
+import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { credentials } from '@grpc/grpc-js';
 import { expect, onTestFinished, test } from 'vitest';
 import { makeGrpcClient } from '../../../../src/client/common/channels.js';
@@ -82,4 +84,29 @@ test('a server that checks nothing gets requests only if it describes itself as 
   await naming('fake', 2).expectRefusals('NODE_MISMATCH', 'node 1');
   expect(new Set(older.requests.map(({ method }) => method))).toEqual(new Set(['DescribeCluster']));
   expect(await naming('fake', 1).probe()).toHaveProperty('answer');
+});
+
+test('a node answers the first ping after its machine has rebooted', async () => {
+  const { node } = await startTestNode({ flags: ['--cluster-link-host=127.0.0.1'] });
+  const { clusterId } = await node.api.call('DescribeCluster', {}, {});
+  const sockets: Socket[] = [];
+  const machine = createServer((socket) => {
+    const inner = connect(Number(node.addresses.grpc.split(':').at(-1)), '127.0.0.1');
+    sockets.push(socket);
+    socket.pipe(inner).pipe(socket);
+    socket.on('error', () => {}).on('close', () => inner.destroy());
+    inner.on('error', () => {});
+  });
+  await once(machine.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void machine.close());
+  const caller = callerOf(`127.0.0.1:${(machine.address() as AddressInfo).port}`, () => ({ clusterId, nodeId: 1 }));
+  expect(await caller.ping()).toBeUndefined();
+
+  // A machine that has lost power closes no connection. It resets each one when its next packet arrives.
+  for (const socket of sockets) {
+    socket.unpipe();
+    socket.on('data', () => socket.resetAndDestroy()).resume();
+  }
+  expect(await caller.ping()).toBeUndefined();
+  expect(sockets).toHaveLength(2);
 });
