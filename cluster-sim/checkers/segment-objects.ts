@@ -83,9 +83,11 @@ export class SegmentObjects {
 
   /** A node asks to store an object. It need not know of snapshots that its replica has not heard of, or cannot read. */
   uploads(name: string, knownLsn: (partitionId: number) => number): void {
-    const { verdict, plan } = this.#cluster;
+    const { verdict, plan, objects } = this.#cluster;
     const place = placeOf(name);
     if (place === undefined || plan.snapshots?.objects.misreadPerMillion !== 0) return;
+    // A leader that is back from a copy of the repository repairs what it stored there, while a new snapshot may overtake it.
+    if (objects.elsewhere.has(name)) return;
     const known = this.#archived.get(place.partitionId)?.find(({ lsn }) => lsn === knownLsn(place.partitionId));
     const earlier = known?.segments.get(place.id);
     if (known === undefined || earlier === undefined) return;
