@@ -61,20 +61,23 @@ export class ReceiverCheck {
     return error && noAnswerOf(error, node, timeoutMs);
   }
 
+  /** A connection from before a machine's reboot breaks at its first use, so the ping is then repeated on a new one. */
   async #ping(node: RemoteNode, timeoutMs: number): Promise<ServiceError | undefined> {
+    const { clock } = this.#parts;
+    const endMs = clock.monotonicMs() + timeoutMs;
+    const wasConfirmed = this.isConfirmed(node);
+    const error = await this.#pingOnce(node, timeoutMs);
+    const isBroken = wasConfirmed && error?.code === status.UNAVAILABLE;
+    return isBroken ? this.#pingOnce(node, Math.max(0, endMs - clock.monotonicMs())) : error;
+  }
+
+  async #pingOnce(node: RemoteNode, timeoutMs: number): Promise<ServiceError | undefined> {
     const { channels, headers } = this.#parts;
     const client = channels.to(node.address);
     const hasAdvanced = channels.watchProgress(node.address);
-    const wasConnected = client.getChannel().getConnectivityState(false) === connectivityState.READY;
-    const call = (signal: AbortSignal): Promise<Buffer> =>
-      unaryCall(client, pingPath, Buffer.alloc(0), headers(node, undefined), { signal });
     try {
       await this.#within(timeoutMs, (signal) =>
-        call(signal).catch((error: unknown) => {
-          // A connection from before a machine's reboot breaks at its first use, although the node is back.
-          if (wasConnected && (error as ServiceError).code === status.UNAVAILABLE) return call(signal);
-          throw error;
-        }),
+        unaryCall(client, pingPath, Buffer.alloc(0), headers(node, undefined), { signal }),
       );
       this.#confirmed.set(client, node.nodeId);
       return undefined;

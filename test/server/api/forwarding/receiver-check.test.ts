@@ -1,7 +1,8 @@
 /** Calls between nodes at whose address somebody else answers. */
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
-import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+import { createServer as createHttp2Server, type Http2Stream, type IncomingHttpHeaders } from 'node:http2';
+import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { credentials } from '@grpc/grpc-js';
 import { expect, onTestFinished, test } from 'vitest';
 import { makeGrpcClient } from '../../../../src/client/common/channels.js';
@@ -9,6 +10,7 @@ import { asNodeId, asPartitionId } from '../../../../src/lib/base/ids.js';
 import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
 import { methods } from '../../../../src/lib/proto/methods.js';
 import { makeNodeChannels } from '../../../../src/server/api/forwarding/node-channels.js';
+import { pingPath } from '../../../../src/server/api/forwarding/receiver-check.js';
 import { RemoteCalls } from '../../../../src/server/api/forwarding/remote-calls.js';
 import { UpstreamSession } from '../../../../src/server/api/forwarding/routed-appends.js';
 import { FakeServer } from '../../../client/fake-server.js';
@@ -86,27 +88,60 @@ test('a server that checks nothing gets requests only if it describes itself as 
   expect(await naming('fake', 1).probe()).toHaveProperty('answer');
 });
 
-test('a node answers the first ping after its machine has rebooted', async () => {
+/** A node behind a relay, and a caller that is connected to it. After `reboot`, new connections may lead to another port. */
+async function rebootableNode() {
   const { node } = await startTestNode({ flags: ['--cluster-link-host=127.0.0.1'] });
   const { clusterId } = await node.api.call('DescribeCluster', {}, {});
+  let port = Number(node.addresses.grpc.split(':').at(-1));
   const sockets: Socket[] = [];
-  const machine = createServer((socket) => {
-    const inner = connect(Number(node.addresses.grpc.split(':').at(-1)), '127.0.0.1');
+  const relay = createServer((socket) => {
+    const inner = connect(port, '127.0.0.1');
     sockets.push(socket);
     socket.pipe(inner).pipe(socket);
     socket.on('error', () => {}).on('close', () => inner.destroy());
     inner.on('error', () => {});
   });
-  await once(machine.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void machine.close());
-  const caller = callerOf(`127.0.0.1:${(machine.address() as AddressInfo).port}`, () => ({ clusterId, nodeId: 1 }));
+  const caller = callerOf(`127.0.0.1:${await listen(relay)}`, () => ({ clusterId, nodeId: 1 }));
   expect(await caller.ping()).toBeUndefined();
+  const reboot = (nextPort = port): void => {
+    port = nextPort;
+    // A machine that has lost power closes no connection. It resets each one when its next packet arrives.
+    for (const socket of sockets)
+      socket
+        .unpipe()
+        .on('data', () => socket.resetAndDestroy())
+        .resume();
+  };
+  return { caller, reboot, sockets };
+}
 
-  // A machine that has lost power closes no connection. It resets each one when its next packet arrives.
-  for (const socket of sockets) {
-    socket.unpipe();
-    socket.on('data', () => socket.resetAndDestroy()).resume();
-  }
+async function listen(server: Server): Promise<number> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+test('a node answers the first ping after its machine has rebooted', async () => {
+  const { caller, reboot, sockets } = await rebootableNode();
+  reboot();
   expect(await caller.ping()).toBeUndefined();
   expect(sockets).toHaveLength(2);
+});
+
+test('a stranger at the address of a rebooted machine gets only pings until it has answered one', async () => {
+  const { caller, reboot, sockets } = await rebootableNode();
+  const stranger = createHttp2Server();
+  const nextPath = async (): Promise<unknown> => {
+    const [stream, headers] = (await once(stranger, 'stream')) as [Http2Stream, IncomingHttpHeaders];
+    stream.on('error', () => {});
+    return headers[':path'];
+  };
+  reboot(await listen(stranger));
+  const pinged = caller.ping();
+  expect(await nextPath()).toBe(pingPath);
+  const probed = caller.probe();
+  expect(await nextPath()).toBe(pingPath);
+  for (const socket of sockets) socket.destroy();
+  expect(await pinged).toBeDefined();
+  expect(await probed).toHaveProperty('failure');
 });
