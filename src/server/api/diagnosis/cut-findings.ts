@@ -30,6 +30,13 @@ const hasCut = (node: Node, nodes: readonly Node[]): boolean =>
 export const isAtCut = (id: number, nodes: readonly Node[]): boolean =>
   nodes.some((node) => node.id === id && hasCut(node, nodes));
 
+/** Returns whether the node has no peer connection, while some of the others have one. It then helps no quorum. */
+export function isIsolated(id: number, nodes: readonly Node[]): boolean {
+  const alive = aliveOf(nodes);
+  const linked = alive.filter((one) => alive.some((other) => other !== one && !areDisconnected(one, other)));
+  return linked.length > 0 && alive.some((node) => node.id === id && !linked.includes(node));
+}
+
 /** Returns whether a cut explains why the node has sent no report. */
 export const isBeyondCut = (node: Node, nodes: readonly Node[]): boolean =>
   !hasReported(node) && node.problem?.details['failure'] === undefined && answers(node, nodes) && hasCut(node, nodes);
@@ -42,8 +49,8 @@ export function cutFindings(nodes: readonly Node[]): Finding[] {
   return ordered.flatMap((node, at) => {
     const peers = lostBy(node, ordered.slice(at + 1));
     if (peers.length === 0) return [];
-    const isIsolated = peers.length > 1 && peers.length === alive.length - 1;
-    return cutFinding(node, peers, isIsolated ? [node] : [node, ...peers], nodes);
+    const hasLostAll = peers.length > 1 && peers.length === alive.length - 1;
+    return cutFinding(node, peers, hasLostAll ? [node] : [node, ...peers], nodes);
   });
 }
 
@@ -65,6 +72,7 @@ function cutFinding(node: Node, peers: readonly Node[], blamed: readonly Node[],
   ];
   const ports = unlinked.length > 0 ? 'peer ports (cluster.linkPort) and gRPC ports' : 'gRPC ports';
   const unheard = [node, ...peers].filter((end) => !hasReported(end));
+  const mayBeTooOld = unlinked.some(({ version }) => version !== '' && node.version !== '' && version !== node.version);
   return finding({
     code: 'PEER_DISCONNECTED',
     severity: 'degraded',
@@ -72,6 +80,9 @@ function cutFinding(node: Node, peers: readonly Node[], blamed: readonly Node[],
     action:
       `This passes within seconds after a start. Otherwise check that routes and firewalls let them reach each other’s ${ports} ` +
       'in both directions, and see their logs. Meanwhile requests and replication that need this path fail.' +
+      (mayBeTooOld
+        ? ' Their versions differ: a build below the cluster’s feature level is refused until you upgrade it.'
+        : '') +
       (unheard.length > 0 ? ` Ask another node for the report of ${namesOf(unheard)}.` : ''),
     // Programs take the first node for the one that has lost `peers`.
     nodes: blamed.map(({ id }) => id),

@@ -1,5 +1,6 @@
 /** Reports partitions without a majority, without a leader, or without a voter to spare. */
 import type { Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { isIsolated } from './cut-findings.js';
 import { finding, type Finding } from './finding.js';
 import {
   idsOf,
@@ -14,7 +15,9 @@ import {
 } from './reports.js';
 
 const missingVotersOf = (nodes: readonly Node[], partition: Partition): Replica[] =>
-  votersOf(partition).filter((voter) => isSilent(voter) && !isRunning(nodes, voter.nodeId));
+  votersOf(partition).filter(
+    (voter) => (isSilent(voter) && !isRunning(nodes, voter.nodeId)) || isIsolated(voter.nodeId, nodes),
+  );
 
 function mayHaveLeader(nodes: readonly Node[], partition: Partition): boolean {
   if (leaderNodeOf(partition) !== undefined) return true;

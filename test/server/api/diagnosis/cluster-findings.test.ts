@@ -157,15 +157,17 @@ describe('what a cluster lacks', () => {
     const lost = (...peers: number[][]) =>
       peers.map((disconnectedPeers, at) => ({ ...node(at + 1), disconnectedPeers }));
     const about = (nodes: number[], peers: string) => ({ code: 'PEER_DISCONNECTED', nodes, details: { peers } });
+    const noReserve = { code: 'NO_RESERVE', nodes: [3] };
     expect(diagnose(lost([3], [3], [1, 2]), [whole])).toMatchObject([
       {
         ...about([3], '1,2'),
         severity: 'degraded',
         what: 'the path between node 3 (n3) and node 1 (n1), node 2 (n2) is cut, although they are running: n3 has no peer connection with n1, n2',
       },
+      noReserve,
     ]);
     // One direction is enough, and a node of the first release reports nothing itself.
-    expect(diagnose(lost([3], [3], []), [whole])).toMatchObject([about([3], '1,2')]);
+    expect(diagnose(lost([3], [3], []), [whole])).toMatchObject([about([3], '1,2'), noReserve]);
     expect(diagnose(lost([], [1], []), [whole])).toMatchObject([about([1, 2], '2')]);
     expect(diagnose(lost([2, 3], [1, 3], [1, 2]), [whole])).toMatchObject([about([1], '2,3'), about([2, 3], '3')]);
     expect(diagnose([...lost([3], [3]), node(3, unreachable)], [whole])).toMatchObject([{ code: 'NODE_UNREACHABLE' }]);

@@ -49,6 +49,16 @@ describe('cuts', () => {
     expect(action).toMatch(/other’s gRPC ports .* Ask another node for the report of node 2 \(n2\)\.$/);
   });
 
+  test('a refused build is suggested only if the peer connection is missing between different versions', () => {
+    const suggestsIt = (cuts: object, version: string) => {
+      const nodes = seenBy(1, 3, cuts).map((each) => ({ ...each, version: each.id === 2 ? version : '0.6.0' }));
+      return clusterFindings(nodes, [])[0]?.action.includes('feature level');
+    };
+    expect(suggestsIt({ peer: '12 21 32 23' }, '0.5.0')).toBe(true);
+    expect(suggestsIt({ peer: '12 21 32 23' }, '0.6.0')).toBe(false);
+    expect(suggestsIt({ grpc: '32' }, '0.5.0')).toBe(false);
+  });
+
   test('a port that answers nobody is no cut', () => {
     expect(summary(seenBy(1, 3, { grpc: '13 23' }))).toEqual(['NODE_UNREACHABLE 3']);
   });
