@@ -21,7 +21,7 @@ export const fourthFeatureLevel = 4;
 /** The level of the features that release 0.5.0 added. */
 export const fifthFeatureLevel = 5;
 
-/** The level of the features that the release after 0.5.0 added. */
+/** The level of the features that release 0.6.0 added. */
 export const sixthFeatureLevel = 6;
 
 /**
@@ -33,8 +33,8 @@ export function requireFeatureLevel(what: string, needed: number, level: number)
   if (needed <= level) return;
   throw new LogboomError(
     'FEATURE_LEVEL_UNSUPPORTED',
-    `${what} needs feature level ${needed}, and the cluster runs at ${level} until every node supports more: ` +
-      '`logboom cluster status` shows which nodes do not',
+    `${what} needs feature level ${needed}, and the cluster runs at ${level}: ` +
+      '`logboom cluster status` shows which nodes or which setting hold it there',
     { facts: { needed, feature_level: level } },
   );
 }

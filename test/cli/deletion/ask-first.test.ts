@@ -245,6 +245,13 @@ test('a lower replication factor asks a person, and warns a script', async () =>
   expect([text, errors]).toEqual(['replication-factor is 1\n', expect.stringContaining('2 of the 3 copies')]);
 });
 
+test('a hold below the feature level warns that there is no way back', async () => {
+  const { featureLevel } = await served.client.cluster.membership();
+  const hold = (level: number) => script(`cluster set feature-level-max ${level}`);
+  expect((await hold(featureLevel - 1)).errors).toContain(`the feature level is ${featureLevel} already`);
+  expect(await hold(featureLevel)).toMatchObject({ code: 0, errors: '' });
+});
+
 test('an erasure and a purge say that they end recovery, before they ask', async () => {
   await fill('secret');
   for (const line of ['erase {topic="secret"}', 'erase purge secret'])

@@ -169,6 +169,7 @@ const setOrShow: Action<SetOptions> = async ({ cluster }, context, [name, value]
     if (asks) await confirm(context, `The ${warning}. Continue?`);
     await writeSetting(context, await cluster.setSetting(name, value, { signal }));
     if (warning !== undefined && !asks) context.note(`warning: ${warning}`);
+    if (name === 'feature-level-max' && value !== undefined) await warnOfLateHold(cluster, Number(value), context);
     return;
   }
   const { settings } = await cluster.membership({ signal });
@@ -188,6 +189,14 @@ function settingOf(settings: readonly ClusterSetting[], name: string): ClusterSe
 function writeSetting(context: CommandContext, setting: ClusterSetting): Promise<void> {
   const { name, value, isDefault } = setting;
   return printResult(context, setting, `${name} is ${value || 'empty'}${isDefault ? ', the default' : ''}`);
+}
+
+async function warnOfLateHold(cluster: LogboomClient['cluster'], max: number, context: CommandContext): Promise<void> {
+  const { featureLevel } = await cluster.membership({ signal: context.signal });
+  if (featureLevel <= max) return;
+  context.note(
+    `warning: the feature level is ${featureLevel} already and never falls, so builds below it cannot run in this cluster`,
+  );
 }
 
 const factorSetting = 'replication-factor';
