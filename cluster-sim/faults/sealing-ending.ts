@@ -89,9 +89,11 @@ export class SealingEnding {
   #missing(): string | undefined {
     for (const member of this.#parts.members()) {
       const replica = replicaOn(member.node, member.partitionId);
-      const missing = replica
-        ? (this.#inLog(replica) ?? this.#unmerged(replica) ?? this.#onDisk(member.node, replica))
-        : 'a replica';
+      // A node that is stopping still lists its replicas.
+      const missing =
+        replica !== undefined && replica.stopped === undefined
+          ? (this.#inLog(replica) ?? this.#unmerged(replica) ?? this.#onDisk(member.node, replica))
+          : 'a running replica';
       if (missing !== undefined) return `node ${member.node.id}, partition ${member.partitionId}: ${missing}`;
     }
     return this.#orphan();
