@@ -22,6 +22,9 @@ function putBack(host: ServerHost, backup: string): void {
   cpSync(backup, host.dataDirectory, { recursive: true });
 }
 
+/** A cluster's leaders may change at any time, and only an append with a producer is then sent again. */
+const firstBatchOf = (id: string) => ({ producer: { id, firstRecordNumber: 0 } });
+
 const epochOf = async (client: LogboomClient, stream = 'app'): Promise<number> =>
   (await client.streams.get(stream)).epoch;
 
@@ -62,7 +65,7 @@ async function backedUp(settings: Settings, before: (client: LogboomClient) => P
   await host.start();
   const client = host.client();
   await client.streams.create('app');
-  await client.append('app', ['kept', 'kept'], { producer: { id: 'p', firstRecordNumber: 0 } });
+  await client.append('app', ['kept', 'kept'], firstBatchOf('p'));
   await before(client);
   const epoch = await epochOf(client);
   await host.process.stop();
@@ -190,7 +193,7 @@ async function threeNodes() {
   await cluster.start();
   const client = cluster.client();
   await client.streams.create('app');
-  await client.append('app', ['kept']);
+  await client.append('app', ['kept'], firstBatchOf('first'));
   return { cluster, client, epoch: await epochOf(client) };
 }
 
@@ -200,7 +203,7 @@ test.runIf(isSoak)('an accepted rollback cuts at the end of the longest log that
   const backup = copyOf(cluster.node(2).dataDirectory);
   await cluster.start();
   await cluster.node(1).process.stop();
-  await eventually(() => client.append('app', ['kept'], { producer: { id: 'p', firstRecordNumber: 0 } }));
+  await eventually(() => client.append('app', ['kept'], firstBatchOf('p')));
   await cluster.start();
   await cluster.node(3).process.stop();
   await eventually(() => client.append('app', ['lost'], { producer: { id: 'p', firstRecordNumber: 1 } }));
@@ -208,9 +211,7 @@ test.runIf(isSoak)('an accepted rollback cuts at the end of the longest log that
   putBack(cluster.node(2), backup);
   await Promise.all([2, 3].map((id) => cluster.node(id).spawn().started()));
   await eventually(() => client.cluster.acceptRollback(2));
-  const appended = await eventually(() =>
-    client.append('app', ['new'], { producer: { id: 'q', firstRecordNumber: 0 } }),
-  );
+  const appended = await eventually(() => client.append('app', ['new'], firstBatchOf('q')));
   expect(appended.firstSeq).toBe(2);
   expect(await cutOf(client, epoch)).toBe(2);
 
@@ -228,19 +229,22 @@ test('a witness that returns to a majority without its records ends the epochs o
   const { partition } = await client.streams.get('app');
   let quiet = await client.streams.create('quiet-0');
   for (let at = 1; quiet.partition !== partition; at += 1) quiet = await client.streams.create(`quiet-${at}`);
-  await client.append(quiet.name, ['kept']);
-  await client.append('app', ['kept']);
+  await client.append(quiet.name, ['kept'], firstBatchOf('first'));
+  await client.append('app', ['kept'], firstBatchOf('second'));
   await cluster.node(3).process.stop();
   await cluster.node(2).process.stop();
   const backup = copyOf(cluster.node(2).dataDirectory);
   await cluster.node(2).start();
-  await eventually(() => client.append('app', ['lost'], { producer: { id: 'p', firstRecordNumber: 0 } }));
+  await eventually(() => client.append('app', ['lost'], firstBatchOf('p')));
   await cluster.node(1).process.stop();
   await cluster.killAll();
   putBack(cluster.node(2), backup);
   await Promise.all([2, 3].map((id) => cluster.node(id).spawn().started()));
   await cluster.ready([cluster.node(2), cluster.node(3)]);
-  expect(await client.append('app', ['new', 'new'])).toMatchObject({ firstSeq: 2, streamEpoch: epoch });
+  expect(await client.append('app', ['new', 'new'], firstBatchOf('q'))).toMatchObject({
+    firstSeq: 2,
+    streamEpoch: epoch,
+  });
   await cluster.start();
   await expect.poll(() => cutOf(client, epoch)).toBe(2);
   expect(await epochOf(client, quiet.name)).toBe(quiet.epoch);
@@ -253,12 +257,12 @@ test.runIf(isSoak)('a partition of one replica gets new epochs when a peer has s
   await cluster.start();
   const client = cluster.client();
   const { epoch, partition } = await client.streams.create('app');
-  await client.append('app', ['kept', 'kept']);
+  await client.append('app', ['kept', 'kept'], firstBatchOf('first'));
   const host = cluster.node(await cluster.leaderOf(partition, client));
   await host.process.stop();
   const backup = copyOf(host.dataDirectory);
   await cluster.start();
-  await eventually(() => client.append('app', ['lost']));
+  await eventually(() => client.append('app', ['lost'], firstBatchOf('p')));
   await client.cluster.setSetting('moves-max', '3');
   await host.process.stop();
   putBack(host, backup);
