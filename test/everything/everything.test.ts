@@ -70,7 +70,7 @@ test.skipIf(s3 === '' || python === '')(
     leaveNothingBehind();
     const run = new Run(plan);
     run.say(
-      `seed ${plan.seed}, ${plan.lengthMs / 60_000} minutes, ${plan.rate} lines a second, retention ${plan.retentionMs / 1000} s`,
+      `seed ${plan.seed}, ${plan.lengthMs / 60_000} minutes, ${plan.rate / plan.stretch} lines a second, retention ${plan.retentionMs / 1000} s`,
     );
     const site = await startSite(plan);
     // Hooks run last to first, so the run is over before its nodes are killed.
@@ -115,7 +115,7 @@ test.skipIf(s3 === '' || python === '')(
     for (const [name, { count, cause }] of run.retried)
       run.say(`tried again: ${count} ${name}, last after ${cause.slice(0, 200)}`);
     run.say(['levels, from the start to the end; the middle third, and the last:', ...gauges.table].join('\n'));
-    const repeat = `npm run everything -- --minutes ${plan.lengthMs / 60_000} --rate ${plan.rate} --seed ${plan.seed}`;
+    const repeat = `npm run everything -- --minutes ${plan.lengthMs / 60_000 / plan.stretch} --rate ${plan.rate} --seed ${plan.seed} --stretch ${plan.stretch}`;
     if (run.findings.length > 0) expect.fail([`\`${repeat}\` has found:`, ...run.findings].join('\n  '));
   },
 );

@@ -4,12 +4,15 @@ export const optionVariables = {
   minutes: 'LOGBOOM_TEST_MINUTES',
   rate: 'LOGBOOM_TEST_RATE',
   seed: 'LOGBOOM_TEST_SEED',
+  stretch: 'LOGBOOM_TEST_STRETCH',
 } as const;
 
 export interface Plan {
   readonly seed: number;
   readonly lengthMs: number;
-  /** The fleet's lines a second. */
+  /** The same work takes this many times as long. Deadlines and the intervals of rules stay as they are. */
+  readonly stretch: number;
+  /** The fleet's lines a second, unless the run is stretched. */
   readonly rate: number;
   readonly retentionMs: number;
   readonly localAgeMs: number;
@@ -20,8 +23,6 @@ export interface Plan {
   readonly judgesLevels: boolean;
 }
 
-const minuteMs = 60_000;
-
 export function planOf(environment: NodeJS.ProcessEnv): Plan {
   const option = (name: keyof typeof optionVariables, usual: number, least: number): number => {
     const given = environment[optionVariables[name]];
@@ -29,11 +30,14 @@ export function planOf(environment: NodeJS.ProcessEnv): Plan {
     if (Number.isSafeInteger(value) && value >= least) return value;
     throw new Error(`--${name} takes a whole number of at least ${least}, not "${given}"`);
   };
+  const stretch = option('stretch', 1, 1);
+  const minuteMs = 60_000 * stretch;
   const lengthMs = option('minutes', 30, 2) * minuteMs;
   const retentionMs = Math.max(minuteMs, lengthMs / 5);
   return {
     seed: option('seed', 1, 0),
     lengthMs,
+    stretch,
     rate: option('rate', 200, 50),
     retentionMs,
     localAgeMs: retentionMs / 4,

@@ -91,6 +91,11 @@ export class Run {
     return delay(Math.max(0, ms), true, { signal: this.#ending.signal }).catch(() => false);
   }
 
+  /** Pauses between two pieces of work, and so for longer in a stretched run. */
+  rest(ms: number): Promise<boolean> {
+    return this.pause(ms * this.plan.stretch);
+  }
+
   /** Tries until it succeeds. A failure that no kill explains is a finding. @throws if it keeps failing */
   async persist<Answer>(name: string, attempt: () => Promise<Answer>): Promise<Answer> {
     const sinceMs = Date.now();
@@ -112,7 +117,7 @@ export class Run {
 
   /** Takes the step until the run ends. It answers whether it had something to do; one that ceases to is a finding. */
   async repeat(name: string, pauseMs: number, step: () => Promise<boolean>): Promise<void> {
-    while (await this.pause(pauseMs)) if (await this.persist(name, step)) this.count(name);
+    while (await this.rest(pauseMs)) if (await this.persist(name, step)) this.count(name);
     this.requireLately(name);
   }
 

@@ -62,21 +62,28 @@ export interface Site {
 }
 
 /** A shard fills a segment in about ten seconds. A node that is down for long needs a snapshot, and otherwise only the log. */
-function scaledSettings({ rate, retentionMs }: Plan, repository: string): Settings {
+function scaledSettings({ rate, retentionMs, stretch }: Plan, repository: string): Settings {
+  const secondMs = 1000 * stretch;
   return {
     partitions,
     limits: { recordBytes: '256KiB', batchBytes: '384KiB' },
     wal: { segmentBytes: '4MiB', cacheBytes: '4MiB', spareSegments: 1, targetBytes: '8MiB' },
-    stateStore: { flushAgeMs: '2s', compareEveryMs: '1m' },
+    stateStore: { flushAgeMs: 2 * secondMs, compareEveryMs: 60 * secondMs },
     sealing: {
       segmentBytes: Math.max(64 * 1024, 512 * rate),
-      mergeIntervalMs: 2000,
+      mergeIntervalMs: 2 * secondMs,
       segmentBatches: Math.max(100, rate >> 1),
       scrubIntervalMs: retentionMs,
     },
-    snapshots: { repository, maxAgeMs: '15s', collectGraceMs: '1m', recoverableMs: '1m', scrubIntervalMs: retentionMs },
-    trim: { delayMs: '5s' },
-    retention: { checkIntervalMs: '2s' },
+    snapshots: {
+      repository,
+      maxAgeMs: 15 * secondMs,
+      collectGraceMs: 60 * secondMs,
+      recoverableMs: 60 * secondMs,
+      scrubIntervalMs: retentionMs,
+    },
+    trim: { delayMs: 5 * secondMs },
+    retention: { checkIntervalMs: 2 * secondMs },
     coldReads: { cacheBytes: coldCacheBytes },
     // A second thread would come and go with the bursts after kills, and memory with it.
     workers: { threads: 1 },

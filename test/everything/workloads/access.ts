@@ -69,7 +69,7 @@ export class Access implements Workload {
     const random = run.random();
     // With so many at a time, a token lives about as long as it takes to meet a kill.
     const validTokens = run.plan.killEveryMs / tokenEveryMs;
-    for (let number = 0; await run.pause(tokenEveryMs);) {
+    for (let number = 0; await run.rest(tokenEveryMs);) {
       const made = await run.persist('tokens made', async () => {
         // An attempt without an answer may have taken its name.
         const name = `script-${number++}`;

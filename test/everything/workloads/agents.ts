@@ -73,7 +73,7 @@ export async function agents(
     topic,
     async work() {
       const linesPerWrite = Math.ceil(run.plan.rate / 5 / writesPerSecond);
-      while (await run.pause(1000 / writesPerSecond)) {
+      while (await run.rest(1000 / writesPerSecond)) {
         if (processes.some(({ pid }) => pid === undefined)) throw new Error('an agent has ended by itself');
         const log = random.pick([...logs.values()]);
         change(log, () => log.write(linesPerWrite));

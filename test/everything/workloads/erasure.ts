@@ -16,7 +16,7 @@ export function erasure(run: Run, { owner, cluster, repositoryDirectory }: Site,
   return {
     name: 'erasure',
     async work() {
-      while (run.elapsedMs < run.plan.eraseAtMs && (await run.pause(500)))
+      while (run.elapsedMs < run.plan.eraseAtMs && (await run.rest(500)))
         keys.push(await orders.append(`password=${secret}`));
       if (run.isOver) return;
       await topic.caughtUp();

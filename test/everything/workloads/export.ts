@@ -14,7 +14,7 @@ export async function lakeExport(run: Run, { owner, lake }: Site, topic: Audited
       topic: topic.name,
       location: lake.url,
       ...lake.format,
-      fileAgeMs: 10_000,
+      fileAgeMs: 10_000 * run.plan.stretch,
       adopt: true,
     });
   });

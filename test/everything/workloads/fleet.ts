@@ -41,11 +41,11 @@ export class FleetSenders implements Workload {
   #sent = 0;
 
   private constructor(run: Run, site: Site, topic: AuditedTopic) {
-    const { rate, lengthMs, seed } = run.plan;
+    const { rate, lengthMs, seed, stretch } = run.plan;
     this.topic = topic;
     this.#run = run;
     this.#site = site;
-    this.#lines = (rate * lengthMs) / 1000;
+    this.#lines = (rate * lengthMs) / stretch / 1000;
     const startMs = Date.now();
     const plan = { lines: this.#lines, linesPerRequest, seed, startMs, endMs: startMs + lengthMs };
     this.#fleet = new Fleet(plan, [...madeUpLogs(2_000_000, run.random())]);
@@ -64,7 +64,11 @@ export class FleetSenders implements Workload {
 
   async work(): Promise<void> {
     const progress = { sent: new Map(), acknowledged: new Map() };
-    const bursts = paced({ fleet: this.#fleet, progress, linesPerSecond: this.#run.plan.rate });
+    const bursts = paced({
+      fleet: this.#fleet,
+      progress,
+      linesPerSecond: this.#run.plan.rate / this.#run.plan.stretch,
+    });
     const sendSome = async (): Promise<void> => {
       for await (const burst of bursts) {
         if (this.#run.isOver) return;

@@ -48,7 +48,7 @@ export class Orders implements Workload {
     const order = (): Promise<string> =>
       this.append(`customer=c${random.below(1000)} basket=${random.bytes(24).toString('hex')}`);
     const orderSome = async (): Promise<void> => {
-      while (await this.#run.pause(random.below(400))) await order();
+      while (await this.#run.rest(random.below(400))) await order();
     };
     await Promise.all(Array.from({ length: 4 }, orderSome));
   }

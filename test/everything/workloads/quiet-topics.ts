@@ -10,9 +10,9 @@ const roundEveryMs = 4000;
 const lineOf = (round: number, job: number): string => `round=${round} job=${job} ${job % 3 === 0 ? 'idle' : 'busy'}`;
 
 export async function quietTopics(run: Run, site: Site): Promise<Workload> {
-  const { retentionMs } = run.plan;
+  const { retentionMs, stretch } = run.plan;
   // A shorter run seals each topic more often, so it has fewer. Half an hour has 24.
-  const topicCount = Math.ceil(retentionMs / 15_000);
+  const topicCount = Math.ceil(retentionMs / stretch / 15_000);
   const random = run.random();
   const sender = site.cluster.client(site.as('sender'));
   const readers = nodeIds.map((node) => site.cluster.client(site.as('reader'), node));
@@ -34,7 +34,7 @@ export async function quietTopics(run: Run, site: Site): Promise<Workload> {
   const roundsMs: number[] = [];
 
   const appendRounds = async (): Promise<void> => {
-    while (await run.pause(roundEveryMs)) {
+    while (await run.rest(roundEveryMs)) {
       const beganMs = Date.now();
       await Promise.all(
         jobs.map(async ({ topic, appender }, job) => {

@@ -89,7 +89,7 @@ export async function shippers(run: Run, site: Site): Promise<Workload & { reado
   const ship = async ([protocol, send]: [string, Send]): Promise<void> => {
     const random = run.random();
     const name = `lines by ${protocol}`;
-    for (let number = 0; await run.pause(random.below(2000));) {
+    for (let number = 0; await run.rest(random.below(2000));) {
       const documents = Array.from({ length: linesPerRequest }, () => ({
         message: `${protocol}-${number++} pin=${secret} receipt=${random.bytes(12).toString('hex')}`,
         kind: random.pick(kinds),
