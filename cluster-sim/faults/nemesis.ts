@@ -69,7 +69,10 @@ export class Nemesis {
     this.#disturbSealing();
     this.#spoilBadNode();
     for (const { node, untilMs } of plan.snapshots?.blind ?? []) {
-      world.at(untilMs, () => this.#cluster.node(node)?.restart(200));
+      world.at(untilMs, () => {
+        this.#cluster.node(node)?.restart(200);
+        if (plan.initialVoters.every((founder) => founder === node)) this.operators.adoptRepository();
+      });
     }
     for (const action of plan.actions) {
       world.at(action.atMs, () => {

@@ -1,6 +1,7 @@
 /** Operators of a cluster: let nodes join, empty and remove them, replace those whose disk is gone, move replicas. */
 import { isLogboomError, type Reason } from '../../src/lib/base/errors.js';
 import { MembershipMethods } from '../../src/server/api/admin/membership-methods.js';
+import { RepositoryMethods } from '../../src/server/api/admin/repository-methods.js';
 import { OutcomeUnknown } from '../clients/calls.js';
 import { dataDirectory } from '../nodes/server-program.js';
 import type { Cluster } from '../nodes/cluster.js';
@@ -15,12 +16,14 @@ const askAgainMs = 500;
 const callMs = 5000;
 const lookAgainMs = 1000;
 
-/** Until they pass, a node that is emptied is not removed, or one that was wiped not replaced. */
+/** Until they pass, a node that is emptied is not removed, one that was wiped not replaced, and no repository adopted. */
 const passing: readonly Reason[] = [
   'NODE_HAS_REPLICAS',
   'QUORUM_WOULD_BE_LOST',
   'NODE_NOT_FOUND',
   'PLACEMENT_IN_PROGRESS',
+  'REPOSITORY_UNAVAILABLE',
+  'REPOSITORY_MISMATCH',
 ];
 /** What an operator may be told when the cluster is not, or not any more, as the request takes it to be. */
 const refusals: readonly Reason[] = [
@@ -44,6 +47,8 @@ const transient: readonly Reason[] = [
   'STATE_STORE_FAILED',
   'WAL_FAILED',
 ];
+
+type Change = (methods: MembershipMethods, leader: SimulatedNode) => Promise<unknown>;
 
 export class Operators {
   readonly #cluster: Cluster;
@@ -89,6 +94,11 @@ export class Operators {
     if (!node.damaged) return;
     if (!this.isBusyWith(node)) return this.#work(node.id, 'is replaced for its damage', () => this.#discardData(node));
     this.#cluster.world.after(lookAgainMs, () => this.replaceDamaged(node));
+  }
+
+  /** A sole founder pins even a mistaken repository. Once it has the right one, an operator must adopt that. */
+  adoptRepository(): void {
+    this.#report(this.#adopt());
   }
 
   /** Takes back what keeps the cluster from coming to rest, and replaces who was left broken. */
@@ -246,8 +256,23 @@ export class Operators {
     this.#cluster.note(0, `operator: sets ${name} to ${value ?? 'its default'}`);
   }
 
+  async #adopt(): Promise<void> {
+    let isAdopted = false;
+    const adopt: Change = async (_, leader) => {
+      const membership = leader.memberProgram?.member?.membership;
+      if (membership === undefined || leader.repository?.hasFaultOfItsOwn !== false) return;
+      const repository = leader.repository.connection;
+      const methods = new RepositoryMethods({ environment: leader.newEnvironment(), membership, repository });
+      const ids = await methods.adopt({ allowEmpty: true }, { signal: new AbortController().signal });
+      if (ids.repositoryId !== ids.previousRepositoryId) this.#cluster.count('repositories adopted');
+      isAdopted = true;
+    };
+    while (!(await this.#isDone(adopt)) || !isAdopted) await this.#cluster.world.sleep(lookAgainMs);
+    this.#cluster.note(0, 'operator: has adopted the repository');
+  }
+
   /** False when it is to be tried again. */
-  async #isDone(change: (methods: MembershipMethods) => Promise<unknown>): Promise<boolean> {
+  async #isDone(change: Change): Promise<boolean> {
     try {
       await this.#atLeader(change);
       return true;
@@ -258,7 +283,7 @@ export class Operators {
   }
 
   /** Asks the node that leads the metadata, until one does and has answered. @throws LogboomError its refusal */
-  async #atLeader(change: (methods: MembershipMethods) => Promise<unknown>): Promise<void> {
+  async #atLeader(change: Change): Promise<void> {
     for (;;) {
       try {
         if (await this.#ask(change)) return;
@@ -270,14 +295,14 @@ export class Operators {
     }
   }
 
-  async #ask(change: (methods: MembershipMethods) => Promise<unknown>): Promise<boolean> {
+  async #ask(change: Change): Promise<boolean> {
     const node = this.#cluster.leaderOf(0);
     const member = node?.memberProgram?.member;
     if (node === undefined || member === undefined) return false;
     const methods = new MembershipMethods(member.membership, node.serviceRandom);
     await new Promise((resolve, reject) => {
       this.#cluster.world.after(callMs, () => reject(new OutcomeUnknown(`no answer of node ${node.id}`)));
-      node.clock.inProcess(() => void change(methods).then(resolve, reject));
+      node.clock.inProcess(() => void change(methods, node).then(resolve, reject));
     });
     return true;
   }

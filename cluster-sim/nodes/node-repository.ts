@@ -183,6 +183,10 @@ export class NodeRepository {
     return this.#wasBlindAtStart && this.#connection?.isPinned === true;
   }
 
+  get connection(): RepositoryAccess | undefined {
+    return this.#connection;
+  }
+
   get problem(): Cause | undefined {
     return this.#connection && connectionProblem(this.#connection);
   }
