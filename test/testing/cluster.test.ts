@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { startCluster } from '../../src/testing/index.js';
@@ -42,7 +43,7 @@ test('a node does not outlive a test process that is killed', async () => {
   onTestFinished(() => void child.kill('SIGKILL'));
   const [line] = (await once(child.stdout, 'data')) as [Buffer];
   const [apiUrl, directory] = JSON.parse(line.toString()) as [string, string];
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
+  onTestFinished(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
   await fetch(apiUrl);
   child.kill('SIGKILL');
   await eventually(() => expect(fetch(apiUrl)).rejects.toThrow());

@@ -1,5 +1,6 @@
 /** The less common ways in which a data directory goes back in time. bad-node.long.test.ts has the common ones. */
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { covers, type DiskMark } from '../../../src/server/cluster/rollback/marks-file.js';
@@ -169,7 +170,8 @@ test('a node whose state is deleted while it runs goes on forwarding, and its st
   await client.append('app', ['a']);
   const replicaOnThird = async () => (await client.cluster.partitions())[0]!.replicas[2]!;
   await expect.poll(async () => (await replicaOnThird()).persistedLsn).toBeGreaterThan(0);
-  rmSync(path.join(cluster.node(3).dataDirectory, 'partitions', '1'), { recursive: true, maxRetries: 5 });
+  // The node may add a file meanwhile, and only `rm` lists the files again when it retries.
+  await rm(path.join(cluster.node(3).dataDirectory, 'partitions', '1'), { recursive: true, maxRetries: 10 });
   await eventually(async () => {
     await client.append('app', ['b'.repeat(20_000)]);
     const { role, fault } = await replicaOnThird();
