@@ -11,6 +11,9 @@ import { copyOf } from '../support/local-node.js';
 import { smallSettings } from '../support/small-settings.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
+/** A cluster's leaders may change at any time, and only an append with a producer is then sent again. */
+const firstBatchOf = (id: string) => ({ producer: { id, firstRecordNumber: 0 } });
+
 /** Node 2 is backed up after the record `a`, and killed after `b`. */
 async function backedUp(count: number) {
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1 }, count);
@@ -20,12 +23,12 @@ async function backedUp(count: number) {
   const leadWith = (node: number) => eventually(() => client.cluster.transferLeadership(1, { node }));
   const replica = async () => (await client.cluster.partitions())[0]!.replicas.findLast(({ nodeId }) => nodeId === 2)!;
   await client.streams.create('app');
-  await client.append('app', ['a']);
+  await client.append('app', ['a'], firstBatchOf('a'));
   await host.process.stop();
   const backup = copyOf(host.dataDirectory);
   await cluster.start();
   await leadWith(1);
-  const { lsn } = await client.append('app', ['b']);
+  const { lsn } = await client.append('app', ['b'], firstBatchOf('b'));
   await expect.poll(async () => (await replica()).appliedLsn).toBeGreaterThanOrEqual(lsn);
   const oldId = (await replica()).replicaId;
   await host.process.stop();
@@ -39,7 +42,7 @@ async function backedUp(count: number) {
   const expectWhole = async () => {
     await cluster.start();
     await leadWith(2);
-    await client.append('app', ['c']);
+    await client.append('app', ['c'], firstBatchOf('c'));
     expect([...(await client.readPage('app'))].map(({ text }) => text)).toEqual(['a', 'b', 'c']);
   };
   const isRebuilt = async () => (await replica()).replicaId !== oldId;
@@ -107,7 +110,7 @@ test('the repository stands in for a witness that is down', async () => {
   const backup = copyOf(cluster.node(2).dataDirectory);
   await cluster.node(2).start();
   await cluster.ready([cluster.node(2)]);
-  await client.append('app', ['a']);
+  await client.append('app', ['a'], firstBatchOf('a'));
   await eventually(() => client.cluster.createSnapshot(1));
   await cluster.killAll();
   cluster.wipe(2);
@@ -138,7 +141,7 @@ async function loseUnnoticed(records: string[]) {
     await client.cluster.setSetting('moves-max', '3');
     expect(covers(marks(backup).own, marks(cluster.node(1).dataDirectory).peers[2].mark)).toBe(false);
   });
-  for (const record of records) await client.append('app', [record]);
+  for (const record of records) await client.append('app', [record], firstBatchOf(record));
   await cluster.killAll();
   cluster.wipe(2);
   cpSync(backup, cluster.node(2).dataDirectory, { recursive: true });
@@ -167,7 +170,7 @@ test('a node whose state is deleted while it runs goes on forwarding, and its st
   const client = cluster.client();
   await client.streams.create('app');
   await eventually(() => client.cluster.transferLeadership(1, { node: 3 }));
-  await client.append('app', ['a']);
+  await client.append('app', ['a'], firstBatchOf('a'));
   const replicaOnThird = async () => (await client.cluster.partitions())[0]!.replicas[2]!;
   await expect.poll(async () => (await replicaOnThird()).persistedLsn).toBeGreaterThan(0);
   // The node may add a file meanwhile, and only `rm` lists the files again when it retries.
@@ -190,20 +193,20 @@ test('a node whose replicas were moved while it was down keeps the records that 
   await cluster.start();
   const client = cluster.client();
   await client.streams.create('app');
-  await client.append('app', ['a']);
+  await client.append('app', ['a'], firstBatchOf('a'));
   await cluster.node(3).process.stop();
   await cluster.node(2).process.stop();
   const backup = copyOf(cluster.node(2).dataDirectory);
   await cluster.node(2).start();
   await cluster.ready([cluster.node(2)]);
-  await client.append('app', ['lost']);
+  await client.append('app', ['lost'], firstBatchOf('lost'));
   await cluster.node(1).process.stop();
   await cluster.node(2).process.kill();
   cluster.wipe(2);
   cpSync(backup, cluster.node(2).dataDirectory, { recursive: true });
   await Promise.all([cluster.node(2).start(), cluster.node(3).start()]);
   await cluster.ready(cluster.hosts.slice(1));
-  await client.append('app', ['b']);
+  await client.append('app', ['b'], firstBatchOf('b'));
 
   await (await cluster.place()).start();
   await client.cluster.setSetting('dead-node-delay-ms', '1000');
