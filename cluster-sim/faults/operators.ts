@@ -16,15 +16,15 @@ const askAgainMs = 500;
 const callMs = 5000;
 const lookAgainMs = 1000;
 
-/** Until they pass, a node that is emptied is not removed, one that was wiped not replaced, and no repository adopted. */
+/** Until they pass, a node that is emptied is not removed, or one that was wiped not replaced. */
 const passing: readonly Reason[] = [
   'NODE_HAS_REPLICAS',
   'QUORUM_WOULD_BE_LOST',
   'NODE_NOT_FOUND',
   'PLACEMENT_IN_PROGRESS',
-  'REPOSITORY_UNAVAILABLE',
-  'REPOSITORY_MISMATCH',
 ];
+/** An adoption fails until a majority of the nodes has reached the repository. */
+const passingForAdoption: readonly Reason[] = ['REPOSITORY_UNAVAILABLE', 'REPOSITORY_MISMATCH'];
 /** What an operator may be told when the cluster is not, or not any more, as the request takes it to be. */
 const refusals: readonly Reason[] = [
   ...passing,
@@ -267,17 +267,17 @@ export class Operators {
       if (ids.repositoryId !== ids.previousRepositoryId) this.#cluster.count('repositories adopted');
       isAdopted = true;
     };
-    while (!(await this.#isDone(adopt)) || !isAdopted) await this.#cluster.world.sleep(lookAgainMs);
+    while (!(await this.#isDone(adopt, passingForAdoption)) || !isAdopted) await this.#cluster.world.sleep(lookAgainMs);
     this.#cluster.note(0, 'operator: has adopted the repository');
   }
 
   /** False when it is to be tried again. */
-  async #isDone(change: Change): Promise<boolean> {
+  async #isDone(change: Change, reasons = passing): Promise<boolean> {
     try {
       await this.#atLeader(change);
       return true;
     } catch (error) {
-      if (!isLogboomError(error) || !passing.includes(error.reason)) throw error;
+      if (!isLogboomError(error) || !reasons.includes(error.reason)) throw error;
       return false;
     }
   }
