@@ -7,12 +7,10 @@ import { covers, type DiskMark } from '../../../src/server/cluster/rollback/mark
 import { eventually } from '../../support/patience.js';
 import { runHere } from '../../cli/command-runner.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import { copyOf } from '../support/local-node.js';
 import { smallSettings } from '../support/small-settings.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
-
-/** A cluster's leaders may change at any time, and only an append with a producer is then sent again. */
-const firstBatchOf = (id: string) => ({ producer: { id, firstRecordNumber: 0 } });
 
 /** Node 2 is backed up after the record `a`, and killed after `b`. */
 async function backedUp(count: number) {

@@ -6,6 +6,7 @@ import type { LogboomClient } from '../../../src/client/index.js';
 import { eventually } from '../../support/patience.js';
 import { isSoak, rounds } from '../../support/rounds.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import { copyOf } from '../support/local-node.js';
 import { ServerHost, type Settings } from '../support/server-process.js';
 import { smallSettings } from '../support/small-settings.js';
@@ -21,9 +22,6 @@ function putBack(host: ServerHost, backup: string): void {
   rmSync(host.dataDirectory, { recursive: true });
   cpSync(backup, host.dataDirectory, { recursive: true });
 }
-
-/** A cluster's leaders may change at any time, and only an append with a producer is then sent again. */
-const firstBatchOf = (id: string) => ({ producer: { id, firstRecordNumber: 0 } });
 
 const epochOf = async (client: LogboomClient, stream = 'app'): Promise<number> =>
   (await client.streams.get(stream)).epoch;

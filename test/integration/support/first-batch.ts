@@ -1,0 +1,2 @@
+/** A cluster's leaders may change at any time, and only an append with a producer is then sent again. */
+export const firstBatchOf = (id: string) => ({ producer: { id, firstRecordNumber: 0 } });
