@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
+import { firstBatchOf } from '../integration/support/first-batch.js';
 import { freePorts } from '../integration/support/free-ports.js';
 import { smallSettings } from '../integration/support/small-settings.js';
 import { screenshot } from './browser.js';
@@ -15,8 +16,8 @@ test('without a majority the console offers stale data, and shows its age and it
   for (const [index, host] of cluster.hosts.entries()) host.spawn({ api: { enabled: true, port: apiPort + index } });
   await cluster.ready();
   const client = cluster.client();
-  const { shards } = await client.topics.create('web', { shards: 4 });
-  for (const { name } of shards) await client.append(name, [`a line of ${name}`]);
+  const { shards } = await client.topics.create('web', { shards: 4, ifNotExists: true });
+  for (const { name } of shards) await client.append(name, [`a line of ${name}`], firstBatchOf());
   const partitions = (await client.cluster.partitions()).filter(({ id }) => id > 0);
   const lackedBy = (node: number): number[] =>
     partitions.filter(({ replicas }) => replicas.every(({ nodeId }) => nodeId !== node)).map(({ id }) => id);

@@ -6,6 +6,7 @@ import { Codec } from '../../src/lib/base/ports/compressor.js';
 import { storedZstdFrame } from '../../src/lib/zstd/frame.js';
 import type { LogRecord } from '../../src/client/index.js';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
+import { firstBatchOf } from '../integration/support/first-batch.js';
 import { ServerHost } from '../integration/support/server-process.js';
 import { temporaryDirectory } from '../integration/support/temporary-directory.js';
 import type { StreamResponses } from '../support/messages.js';
@@ -48,7 +49,7 @@ describe.runIf(isSoak).each(releases)('release $version', (pinned) => {
     const cluster = await ClusterHosts.make(fixtureSettings);
     await cluster.start();
     const client = await release.client({ addresses: cluster.hosts.map(({ address }) => address) });
-    const { partition } = await client.streams.create('orders');
+    const { partition } = await client.streams.create('orders', { ifNotExists: true });
     const values = Array.from({ length: 2000 }, (_, index) => `order ${index}`);
     const tailed: string[] = [];
     const tailing = (async () => {
@@ -92,13 +93,13 @@ describe.runIf(isSoak).each(releases)('release $version', (pinned) => {
     await cluster.start();
     const client = await release.client({ addresses: cluster.hosts.map(({ address }) => address) });
     const writer = cluster.client();
-    await writer.streams.create('web');
+    await writer.streams.create('web', { ifNotExists: true });
     const records = Array.from({ length: 600 }, (_, index) => ({
       value: `line ${index}`,
       labels: { host: `web-${index % 3}`, note: 'ü'.repeat(500) },
       attributes: { n: String(index) },
     }));
-    await writer.append('web', records);
+    await writer.append('web', records, firstBatchOf());
     const [first] = await writer.readPage('web', { limit: 1 });
     expect(first?.labels).toHaveLength(2);
 

@@ -1,6 +1,7 @@
 /** Queries while a cluster is upgraded from a release that lacks search, or a part of it. */
 import { beforeAll, describe, expect, test } from 'vitest';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
+import { firstBatchOf } from '../integration/support/first-batch.js';
 import { smallSettings } from '../integration/support/small-settings.js';
 import { eventually } from '../support/patience.js';
 import { isSoak } from '../support/rounds.js';
@@ -24,11 +25,12 @@ async function ledBy(
   await client.cluster.setSetting('leader-return-delay-ms', '3600000');
   const nodesOf = async (partition: number): Promise<number[]> =>
     (await client.cluster.partitions()).find(({ id }) => id === partition)!.replicas.map(({ nodeId }) => nodeId);
-  let stream = await client.streams.create('web');
-  while (!(await nodesOf(stream.partition)).includes(3)) stream = await client.streams.create(`${stream.name}1`);
+  let stream = await client.streams.create('web', { ifNotExists: true });
+  while (!(await nodesOf(stream.partition)).includes(3))
+    stream = await client.streams.create(`${stream.name}1`, { ifNotExists: true });
   const holder = (await nodesOf(stream.partition)).find((id) => id !== 3)!;
   await eventually(() => client.cluster.transferLeadership(stream.partition, { node: 3 }));
-  await client.append(stream.name, lines);
+  await client.append(stream.name, lines, firstBatchOf());
   return { cluster, stream, holder };
 }
 

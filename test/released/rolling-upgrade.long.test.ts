@@ -45,7 +45,8 @@ describe.each(upgradedReleases)('release $version', (pinned) => {
     const releasedClient = await release.client({ addresses: cluster.hosts.map(({ address }) => address) });
     const client = cluster.client();
     const partitions = new Set<number>();
-    for (const stream of streams) partitions.add((await releasedClient.streams.create(stream)).partition);
+    for (const stream of streams)
+      partitions.add((await releasedClient.streams.create(stream, { ifNotExists: true })).partition);
     expect(partitions).toEqual(new Set(streamPartitions));
 
     // Writers without a producer tell errors by today's classes, so they use today's client.

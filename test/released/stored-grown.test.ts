@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import type { LogboomClient } from '../../src/client/index.js';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { configurationOf } from '../integration/support/doc-table.js';
+import { firstBatchOf } from '../integration/support/first-batch.js';
 import type { ServerHost } from '../integration/support/server-process.js';
 import { patient } from '../integration/support/written-cluster.js';
 import { startWebhook, type Webhook } from '../services/alerts/delivery/webhook.js';
@@ -103,7 +104,7 @@ async function expectTopicsToKeepTheirRules(client: LogboomClient): Promise<void
   await topics.update('compacted', { protected: false });
   await expect(topics.update('compacted', { retentionBytes: 1 })).rejects.toMatchObject({ reason: 'INVALID_ARGUMENT' });
   for (const { name, nextSeq } of (await topics.get('grown')).shards)
-    expect(await client.append(name, ['after the upgrade'])).toMatchObject({ firstSeq: nextSeq });
+    expect(await client.append(name, ['after the upgrade'], firstBatchOf())).toMatchObject({ firstSeq: nextSeq });
 }
 
 async function expectMasksToGoOn(client: LogboomClient): Promise<void> {

@@ -1,6 +1,7 @@
 /** Topics while a cluster is upgraded from a release that knows none, and that release's client afterwards. */
 import { beforeAll, describe, expect, test } from 'vitest';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
+import { firstBatchOf } from '../integration/support/first-batch.js';
 import { smallSettings } from '../integration/support/small-settings.js';
 import { eventually } from '../support/patience.js';
 import { isSoak } from '../support/rounds.js';
@@ -21,7 +22,7 @@ describe.runIf(isSoak).each(releases.filter((one) => !hasServices(one)))('releas
     await cluster.start();
     const client = await today.client({ address: cluster.node(1).address });
     const { topics } = client;
-    const { partition } = await client.streams.create('web');
+    const { partition } = await client.streams.create('web', { ifNotExists: true });
     const unsupported = { reason: 'FEATURE_LEVEL_UNSUPPORTED' };
     for (const node of [2, 3]) {
       await eventually(() => client.cluster.transferLeadership(partition, { node }));
@@ -35,7 +36,7 @@ describe.runIf(isSoak).each(releases.filter((one) => !hasServices(one)))('releas
       await topics.update('web', { retentionBytes: 1 << 20 });
       expect(await topics.get('web')).toMatchObject({ retentionBytes: 1 << 20 });
     }
-    await client.append('web', ['before']);
+    await client.append('web', ['before'], firstBatchOf());
 
     await cluster.node(3).process.stop();
     cluster.node(3).program = today.server;
@@ -64,7 +65,7 @@ test.runIf(isSoak)(
     cluster.node(3).program = (await buildOf('b7b91147')).server;
     await cluster.start();
     const client = await today.client({ address: cluster.node(1).address });
-    await client.topics.create('web', { shards: 2 });
+    await client.topics.create('web', { shards: 2, ifNotExists: true });
     const setTime = () => client.topics.update('web', { time: 'auto' });
     for (const node of [2, 3]) {
       await eventually(() => client.cluster.transferLeadership(1, { node }));

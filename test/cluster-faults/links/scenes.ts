@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { bytesPerSecondOf, type Limit } from './limited-network.js';
 import { founders, type LinkedCluster, type Shard, type Upsets } from './linked-cluster.js';
 import { load, SmallAppends, type Loaded, type LoadOptions } from './loads.js';
+import { firstBatchOf } from '../../integration/support/first-batch.js';
 
 export interface SceneOptions extends LoadOptions {
   readonly limit: Limit;
@@ -60,7 +61,7 @@ export async function bulkLoad(cluster: LinkedCluster, options: SceneOptions): P
   const isLoaded = ({ partition }: Shard): boolean => shards.some((one) => one.partition === partition);
   const client = cluster.newClient();
   // The first append of a client also connects it.
-  await Promise.all(small.map(({ name }) => client.append(name, [{ value: 'the first line' }])));
+  await Promise.all(small.map(({ name }) => client.append(name, [{ value: 'the first line' }], firstBatchOf())));
   network.limit(options.limit);
   const upsets = await cluster.watchUpsets();
   const received = (): number => cluster.nodes.reduce((sum, { id }) => sum + network.bytesTo(id), 0);

@@ -6,6 +6,7 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import { SeededRandom, testSeed } from '../support/random.js';
 import { freePorts } from '../support/free-ports.js';
 import { ServerHost } from '../support/server-process.js';
@@ -83,7 +84,7 @@ test('a cluster is formed only when all listed nodes are there, and any node ser
   // Two of three appends of each stream go through nodes that do not lead it.
   for (const [index, client] of clients.entries()) {
     for (let stream = 1; stream <= 3; stream++) {
-      await client.append(`from-${stream}`, [Buffer.from(`through ${index + 1}`)]);
+      await client.append(`from-${stream}`, [Buffer.from(`through ${index + 1}`)], firstBatchOf());
       const appender = await client.appender(`from-${stream}`, { producer: { id: `producer-${index}` } });
       for (let number = 0; number < 50; number++) void appender.append(Buffer.from(`${index + 1}: ${number}`));
       await appender.close();
@@ -180,7 +181,7 @@ test('a listed node that never comes: an operator forms the cluster without it, 
   const { clusterId = '' } = recordOf(two) ?? {};
   const client = cluster.client({}, 2);
   await client.streams.create('without-one', { ifNotExists: true });
-  await client.append('without-one', [Buffer.from('a')]);
+  await client.append('without-one', [Buffer.from('a')], firstBatchOf());
   const again = await init(cluster, '--yes');
   expect(again).toMatchObject({
     code: 0,
@@ -235,7 +236,7 @@ test('who is not let in: a wiped disk, and another cluster is not formed', async
   await cluster.start();
   const client = cluster.client({}, 1);
   await client.streams.create('kept', { ifNotExists: true });
-  await client.append('kept', [Buffer.from('a')]);
+  await client.append('kept', [Buffer.from('a')], firstBatchOf());
 
   // A wiped disk with an old node id, also the founder's: with a quorum that knows better, it says what to do and stays out.
   for (const id of [3, 1]) {

@@ -20,6 +20,7 @@ import { isSoak } from '../../support/rounds.js';
 import { batchOf } from '../../support/test-node.js';
 import { heartbeat } from '../../core/transport/support/nodes.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import type { ServerHost, Settings } from '../support/server-process.js';
 import { tlsCredentials } from '../../../src/client/common/tls-credentials.js';
 import { secureLinks, securityOf } from './secured-cluster.js';
@@ -87,7 +88,7 @@ async function serves({ cluster, client }: Setup, node: ServerHost): Promise<voi
   await cluster.ready([node]);
   const web = client('web', 4);
   await client('owner', 4).streams.create('web-9', { ifNotExists: true });
-  expect(await reasonOf(web.append('web-9', ['a']))).toBe('OK');
+  expect(await reasonOf(web.append('web-9', ['a'], firstBatchOf()))).toBe('OK');
   expect(await reasonOf(web.append('app-9', ['a']))).toBe('PERMISSION_DENIED');
 }
 
@@ -134,7 +135,7 @@ test('a cluster with TLS, mutual TLS on links and tokens works, on every node an
   }
   for (const node of [1, 2, 3]) {
     const web = client('web', node);
-    expect(await reasonOf(web.append('web-1', ['a']))).toBe('OK');
+    expect(await reasonOf(web.append('web-1', ['a'], firstBatchOf()))).toBe('OK');
     expect(await reasonOf(web.append('app-1', ['a']))).toBe('PERMISSION_DENIED');
     expect(await reasonOf(web.cluster.describe())).toBe('PERMISSION_DENIED');
     const appender = await web.appender('web-2');
@@ -178,7 +179,7 @@ test('strangers on links: without a certificate, of another authority, or not on
   const { cluster, client, caFile } = await start();
   const owner = client('owner');
   await owner.streams.create('kept', { ifNotExists: true });
-  await owner.append('kept', ['a']);
+  await owner.append('kept', ['a'], firstBatchOf());
   const described = await owner.cluster.describe();
   const two = described.nodes.find(({ id }) => id === 2);
   // As much as anybody can know: who node 2 is, its incarnation, and the id of the cluster.

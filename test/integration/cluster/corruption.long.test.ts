@@ -110,7 +110,7 @@ test.runIf(isSoak)(
     const { archivedLsn } = await client.cluster.createSnapshot(1);
     await expect.poll(async () => (await client.cluster.trim(1)).trimPoint).toBe(archivedLsn);
     // The trim point is stored with the next write.
-    await client.streams.create('other');
+    await client.streams.create('other', { ifNotExists: true });
     await until(client, 'all is persisted', ({ replicas }) =>
       replicas.every((one) => one.persistedLsn === one.commitLsn),
     );

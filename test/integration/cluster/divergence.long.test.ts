@@ -4,6 +4,7 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { editedBuild } from '../support/edited-build.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { eventually, patienceMs } from '../../support/patience.js';
@@ -53,7 +54,7 @@ test.each(['at a snapshot', 'without a repository, when states are compared'])(
       const { name, partition } = await client.streams.create(`stream-${number}`, { ifNotExists: true });
       if (!streamOf.has(partition)) streamOf.set(partition, name);
     }
-    for (const stream of streamOf.values()) await client.append(stream, [Buffer.from('before')]);
+    for (const stream of streamOf.values()) await client.append(stream, [Buffer.from('before')], firstBatchOf());
 
     // Partition 1 is led by the defective node, which follows in partition 2.
     await until(async () => {
@@ -68,7 +69,7 @@ test.each(['at a snapshot', 'without a repository, when states are compared'])(
       expect((await client.streams.update(stream, { retentionAgeMs: trigger })).retentionAgeMs).toBe(
         partition === 1 ? 1_000_000 : trigger,
       );
-      await client.append(stream, [Buffer.from('between')]);
+      await client.append(stream, [Buffer.from('between')], firstBatchOf());
     }
     for (const partition of hasRepository ? [1, 2] : []) {
       // Of a leader that finds out about itself the call fails.
@@ -84,7 +85,7 @@ test.each(['at a snapshot', 'without a repository, when states are compared'])(
     });
     expect(defectiveProcess.hasExited).toBe(false);
     await cluster.ready();
-    for (const [, stream] of streamOf) await client.append(stream, [Buffer.from('after')]);
+    for (const [, stream] of streamOf) await client.append(stream, [Buffer.from('after')], firstBatchOf());
 
     // Until its group has it as a voter, it cannot lead.
     await until(async () => {

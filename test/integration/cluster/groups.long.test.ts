@@ -41,7 +41,7 @@ test('a group gets every record through kills and stops of members and of the co
   await cluster.start();
   const client = cluster.client({ deadlineMs: 60_000, retry: { attemptsMax: 100 } });
   // Several shards need the feature level that a new cluster reaches soon after its start.
-  await expect.poll(() => client.topics.create('web', { shards: 6 })).toBeDefined();
+  await expect.poll(() => client.topics.create('web', { shards: 6, ifNotExists: true })).toBeDefined();
   const ends = Array<number>(6).fill(0);
   const write = async (): Promise<void> => {
     for (const [shard, end] of ends.entries()) {

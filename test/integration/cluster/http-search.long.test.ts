@@ -7,6 +7,7 @@ import { eventsOf, nextData } from '../../services/protocols/http/events.js';
 import { Grafana } from '../../services/protocols/loki/grafana.js';
 import { startTestNode } from '../../support/test-node.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import { freePorts } from '../support/free-ports.js';
 import { smallSettings } from '../support/small-settings.js';
 
@@ -25,7 +26,7 @@ test('tails on another node have every line once when the leader is killed', asy
     host.settings = { ...host.settings, api: { enabled: true, port: firstPort + index } };
   await cluster.start();
   const client = cluster.client({ deadlineMs: 60_000 });
-  await client.topics.create('web');
+  await client.topics.create('web', { ifNotExists: true });
   const leader = cluster.node(await cluster.leaderOf((await client.streams.get('web')).partition, client));
   const api = `http://127.0.0.1:${firstPort + ((cluster.hosts.indexOf(leader) + 1) % 3)}`;
   const query = '{topic="web"} |= "hit"';
@@ -34,7 +35,7 @@ test('tails on another node have every line once when the leader is killed', asy
   (await follow(api, { query, format: 'lines' })).on('data', (chunk: Buffer) => (followed += String(chunk)));
 
   for (let turn = 0; turn < 40; turn++) {
-    await client.append('web', [`hit ${turn}`, 'other']);
+    await client.append('web', [`hit ${turn}`, 'other'], firstBatchOf());
     if (turn === 20) await leader.process.kill();
   }
   const stored: string[] = [];
@@ -49,7 +50,7 @@ test('every node finds the same patterns, whole and from a sample, wherever the 
   const cluster = await ClusterHosts.make({ ...smallSettings, query: { hits: 50, patternRecords: 600 } });
   await cluster.start();
   const client = cluster.client({ deadlineMs: 60_000 });
-  await client.topics.create('web', { shards: 2 });
+  await client.topics.create('web', { shards: 2, ifNotExists: true });
   // The range is no whole number of milliseconds.
   const startNanos = 1_770_000_000_000_000_007n;
   for (const [stream, text] of Object.entries({ web: 'cache miss', 'web#1': 'disk full' })) {
@@ -57,6 +58,7 @@ test('every node finds the same patterns, whole and from a sample, wherever the 
     await client.append(
       stream,
       Array.from({ length: 500 }, (_, n) => ({ value: `${text} ${n}`, timestampNanos: timeOf(n) })),
+      firstBatchOf(),
     );
   }
   for (const host of cluster.hosts) {
@@ -82,19 +84,19 @@ test('a reader that retention overtakes is told exactly which positions it lacks
   const query = '{topic="web"}';
   // The tenant has no topic yet.
   const { socket, lines, dropped } = await new Grafana(api, { 'x-scope-orgid': 'web' }).tail({ query });
-  await client.topics.create('web');
+  await client.topics.create('web', { ifNotExists: true });
   const { tail_token } = (await (await fetch(`${api}/v1/query?query={}`)).json()) as { tail_token: string };
   const lineOf = (seq: number): string => `${seq} `.padEnd(200_000, '\0');
-  await client.append('web', [lineOf(0)]);
+  await client.append('web', [lineOf(0)], firstBatchOf());
   await expect.poll(() => lines.length).toBe(1);
 
   socket.pause();
   const count = 150;
-  for (let seq = 1; seq < count; seq++) await client.append('web', [lineOf(seq)]);
+  for (let seq = 1; seq < count; seq++) await client.append('web', [lineOf(seq)], firstBatchOf());
   await client.topics.update('web', { retentionAgeMs: 1000 });
   await expect.poll(async () => (await client.streams.get('web')).firstSeq).toBe(count);
   await client.topics.update('web', { retentionAgeMs: 0 });
-  await client.append('web', [lineOf(count)]);
+  await client.append('web', [lineOf(count)], firstBatchOf());
   socket.resume();
   await expect.poll(() => Number.parseInt(lines.at(-1) ?? '')).toBe(count);
   const fromSeq = lines.length - 1;

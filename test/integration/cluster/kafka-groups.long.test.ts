@@ -26,7 +26,7 @@ test('any node serves offsets, only the coordinator members, and generations ris
   await cluster.start();
   const native = cluster.client({ deadlineMs: 60_000 });
   // Several shards need the same feature level as groups.
-  await eventually(() => native.topics.create('web', { shards: 2 }));
+  await eventually(() => native.topics.create('web', { shards: 2, ifNotExists: true }));
   const clients = await Promise.all(
     cluster.hosts.map((_, index) => KafkaClient.connect(`127.0.0.1:${firstPort + index}`)),
   );

@@ -16,7 +16,7 @@ test('a retry gets its original offset through any node and after a failover, an
     host.settings = { ...host.settings, kafka: { enabled: true, port: firstPort + index } };
   await cluster.start();
   const native = cluster.client({ deadlineMs: 60_000 });
-  await native.topics.create('web');
+  await native.topics.create('web', { ifNotExists: true });
   const leaderId = await cluster.leaderOf((await native.streams.get('web')).partition, native);
   const connect = (nodeId: number): Promise<KafkaClient> => KafkaClient.connect(`127.0.0.1:${firstPort + nodeId - 1}`);
   const [oneId, otherId] = [1, 2, 3].filter((id) => id !== leaderId) as [number, number];

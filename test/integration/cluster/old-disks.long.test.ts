@@ -20,7 +20,7 @@ async function backedUp(count: number) {
   const host = cluster.node(2);
   const leadWith = (node: number) => eventually(() => client.cluster.transferLeadership(1, { node }));
   const replica = async () => (await client.cluster.partitions())[0]!.replicas.findLast(({ nodeId }) => nodeId === 2)!;
-  await client.streams.create('app');
+  await client.streams.create('app', { ifNotExists: true });
   await client.append('app', ['a'], firstBatchOf('a'));
   await host.process.stop();
   const backup = copyOf(host.dataDirectory);
@@ -102,7 +102,7 @@ test('the repository stands in for a witness that is down', async () => {
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1, snapshots });
   await cluster.start();
   const client = cluster.client();
-  await client.streams.create('app');
+  await client.streams.create('app', { ifNotExists: true });
   await cluster.node(3).process.stop();
   await cluster.node(2).process.stop();
   const backup = copyOf(cluster.node(2).dataDirectory);
@@ -126,7 +126,7 @@ async function loseUnnoticed(records: string[]) {
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 2 });
   await cluster.start();
   const client = cluster.client();
-  await client.streams.create('app');
+  await client.streams.create('app', { ifNotExists: true });
   for (const partition of [0, 1, 2]) await eventually(() => client.cluster.transferLeadership(partition, { node: 2 }));
   await cluster.node(3).process.stop();
   process.kill(cluster.node(2).process.pid, 'SIGSTOP');
@@ -166,7 +166,7 @@ test('a node whose state is deleted while it runs goes on forwarding, and its st
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1, stateStore: { flushAgeMs: 200 } });
   await cluster.start();
   const client = cluster.client();
-  await client.streams.create('app');
+  await client.streams.create('app', { ifNotExists: true });
   await eventually(() => client.cluster.transferLeadership(1, { node: 3 }));
   await client.append('app', ['a'], firstBatchOf('a'));
   const replicaOnThird = async () => (await client.cluster.partitions())[0]!.replicas[2]!;
@@ -190,7 +190,7 @@ test('a node whose replicas were moved while it was down keeps the records that 
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1 });
   await cluster.start();
   const client = cluster.client();
-  await client.streams.create('app');
+  await client.streams.create('app', { ifNotExists: true });
   await client.append('app', ['a'], firstBatchOf('a'));
   await cluster.node(3).process.stop();
   await cluster.node(2).process.stop();

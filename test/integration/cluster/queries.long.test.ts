@@ -18,7 +18,7 @@ async function clusterWithTopic(settings: Settings): Promise<{ cluster: ClusterH
   await cluster.start();
   const client = cluster.client({ deadlineMs: 30_000 });
   // Several shards need the feature level that a new cluster reaches soon after its start.
-  await expect.poll(() => client.topics.create('web', { shards: shards.length })).toBeDefined();
+  await expect.poll(() => client.topics.create('web', { shards: shards.length, ifNotExists: true })).toBeDefined();
   return { cluster, client };
 }
 

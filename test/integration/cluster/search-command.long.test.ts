@@ -11,7 +11,7 @@ test('a search and a follower print every match once, in order, through the loss
   await cluster.start();
   const [victim, survivor] = [cluster.node(1).client(), cluster.node(2).client()];
   // Several shards need the feature level that a new cluster reaches soon after its start.
-  await expect.poll(() => survivor.topics.create('web', { shards: 3 })).toBeDefined();
+  await expect.poll(() => survivor.topics.create('web', { shards: 3, ifNotExists: true })).toBeDefined();
   const written: string[][] = [[], [], []];
   const write = async (): Promise<void> => {
     for (const [shard, own] of written.entries()) {

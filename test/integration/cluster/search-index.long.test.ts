@@ -6,6 +6,7 @@ import type { PartitionInfo } from '../../../src/client/index.js';
 import { buildOf, buildTimeoutMs } from '../../released/support/history.js';
 import { patienceMs } from '../../support/patience.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import { testSeed } from '../support/random.js';
 import type { ServerHost } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
@@ -49,7 +50,7 @@ test('every replica that is searched has an index, also one that was killed and 
   }
   const client = cluster.node(away).client();
   const count = async (needle: string): Promise<number> => (await client.search.page(`{} |= "${needle}"`)).hits.length;
-  await client.append('a', ['a rare id: 5f0c2d9e77b14a36', 'x'.repeat(9000)]);
+  await client.append('a', ['a rare id: 5f0c2d9e77b14a36', 'x'.repeat(9000)], firstBatchOf());
   for (const host of cluster.hosts) await caughtUp(host);
   expect([await count('5f0c2d9e77b14a36'), await count('5f0c2d9e77b14a37')]).toEqual([1, 0]);
 });

@@ -15,7 +15,7 @@ async function filledCluster(replicationFactor: number): Promise<{ cluster: Clus
   await cluster.start();
   const client = cluster.client({ deadlineMs: 30_000 });
   // Several shards need the feature level that a new cluster reaches soon after its start.
-  await expect.poll(() => client.topics.create('web', { shards })).toBeDefined();
+  await expect.poll(() => client.topics.create('web', { shards, ifNotExists: true })).toBeDefined();
   for (let shard = 0; shard < shards; shard++) {
     for (let batch = 0; batch < batches; batch++) {
       const lines = Array.from({ length: batchRecords }, (_, at) => `${shard} ${batch * batchRecords + at}`);

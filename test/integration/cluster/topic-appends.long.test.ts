@@ -9,7 +9,7 @@ test('a topic appender stores every record once, and those of a key in order, th
   await cluster.start();
   const client = cluster.client({ deadlineMs: 60_000 });
   // Several shards need the feature level that a new cluster reaches soon after its start.
-  await expect.poll(() => client.topics.create('web', { shards: 4 })).toBeDefined();
+  await expect.poll(() => client.topics.create('web', { shards: 4, ifNotExists: true })).toBeDefined();
   const leader = await cluster.leaderOf((await client.streams.get('web')).partition, client);
   const appender = await client.topicAppender('web', { labels: { app: 'shop' }, pendingRecordsMax: 500 });
   const keyCount = 16;

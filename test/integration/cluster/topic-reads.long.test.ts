@@ -15,7 +15,7 @@ test('a tail and a paged read of a topic get every record once, through growth a
   const clients = cluster.hosts.map((host) => host.client());
   const [client] = clients as [LogboomClient];
   // Several shards need the feature level that a new cluster reaches soon after its start.
-  await expect.poll(() => client.topics.create('web', { shards: 4 })).toBeDefined();
+  await expect.poll(() => client.topics.create('web', { shards: 4, ifNotExists: true })).toBeDefined();
   const written: string[][] = Array.from({ length: 6 }, () => []);
   const write = async (writer: LogboomClient, shardCount: number): Promise<void> => {
     for (let turn = 0; turn < 10 * shardCount; turn++) {

@@ -5,6 +5,7 @@ import { expect, test, type TestContext } from 'vitest';
 import { isLogboomError, type LogboomClient } from '../../../src/client/index.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { readStream } from '../support/contents.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import { fillUp, mountSmallFileSystem } from '../support/small-file-system.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { eventually, patienceMs } from '../../support/patience.js';
@@ -86,7 +87,7 @@ test.for<[string, Case]>([
   const [client, impatient] = [cluster.client(), cluster.client({ codec: 'none', retry: { attemptsMax: 1 } })];
   await client.topics.create('wild', { shards: 2, ifNotExists: true });
   await client.topics.create('calm', { ifNotExists: true });
-  await client.append('calm', ['before']);
+  await client.append('calm', ['before'], firstBatchOf());
   expect((await fill(impatient)).message).toMatch(/Enlarge the disk, or see `logboom status`/);
   if (given.firstDiskMib !== undefined) {
     // The small nodes refuse for their own disks, so only the large one shows that a leader spares its followers.
@@ -109,6 +110,6 @@ test.for<[string, Case]>([
   await eventually(async () => {
     expect((await client.cluster.describe()).nodes.map(({ state }) => state)).toEqual(Array(given.nodes).fill('ok'));
   });
-  await client.append('calm', ['after']);
+  await client.append('calm', ['after'], firstBatchOf());
   expect((await readStream(client, 'calm')).values.map(String)).toEqual(['before', 'after']);
 });

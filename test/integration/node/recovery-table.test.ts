@@ -10,6 +10,7 @@ import { isSoak } from '../../support/rounds.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { configurationOf, rowsUnder, type TableRow } from '../support/doc-table.js';
 import { FaultyDisk } from '../support/faulty-disk.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import { copyOf, startLocalNode, type LocalNode } from '../support/local-node.js';
 import { fetchMetrics } from '../support/metrics.js';
 import { S3Server, s3ServerBinary } from '../support/s3-server.js';
@@ -73,7 +74,7 @@ async function place(more: Settings = {}): Promise<{ readonly host: ServerHost; 
 /** Appends a record for each letter to the topic `app`, and waits until each pair of them is a segment. */
 async function write(client: LogboomClient, letters: string): Promise<void> {
   await client.streams.create('app', { ifNotExists: true });
-  for (const letter of letters) await client.append('app', [lineOf(letter)]);
+  for (const letter of letters) await client.append('app', [lineOf(letter)], firstBatchOf());
   await eventually(async () => {
     const { nextSeq, sealedRecords } = await client.streams.get('app');
     expect(nextSeq - sealedRecords).toBeLessThan(2);
@@ -433,7 +434,11 @@ wayOut(['DIVERGED_STATE_KEPT'], async (kept) => {
   for (let moves = 3; moves < 20; moves += 1)
     await eventually(() => client.cluster.setSetting('moves-max', `${moves}`));
   await client.streams.create('late', { ifNotExists: true });
-  await client.append('late', [{ value: 'e', timestampNanos: 7n, labels: { host: 'h' }, attributes: { user: 'u' } }]);
+  await client.append(
+    'late',
+    [{ value: 'e', timestampNanos: 7n, labels: { host: 'h' }, attributes: { user: 'u' } }],
+    firstBatchOf(),
+  );
   await Promise.all([first.process.kill(), second.process.kill()]);
   rmSync(second.dataDirectory, { recursive: true });
   cpSync(backup, second.dataDirectory, { recursive: true });

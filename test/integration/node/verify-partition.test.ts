@@ -1,14 +1,15 @@
 /** Clients may reach one node only, as from outside of a network of containers. */
 import { expect, test } from 'vitest';
 import { ClusterHosts } from '../support/cluster-hosts.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import { smallSettings } from '../support/small-settings.js';
 
 test('a replica is verified on the node that is named, through any other', async () => {
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1, cluster: { replicationFactor: 2 } });
   await cluster.start();
   const clients = cluster.hosts.map((host) => host.client({ retry: { attemptsMax: 1 } }));
-  const { partition } = await clients[0]!.streams.create('s');
-  await clients[0]!.append('s', ['a', 'b']);
+  const { partition } = await clients[0]!.streams.create('s', { ifNotExists: true });
+  await clients[0]!.append('s', ['a', 'b'], firstBatchOf());
   const [found] = await clients[0]!.cluster.partitions();
   const holders = found!.replicas.map(({ nodeId }) => nodeId);
   const without = [1, 2, 3].find((id) => !holders.includes(id))!;

@@ -46,7 +46,7 @@ test('while the shared log volume hangs, nodes append, count drops and stop; the
   for (const host of cluster.hosts) host.program = ['test/integration/own-logs/run-chatty-node.mjs', '100', '25000'];
   await cluster.start();
   const client = cluster.node(1).client();
-  await client.streams.create('web');
+  await client.streams.create('web', { ifNotExists: true });
   const appender = await client.appender('web');
   for (const file of files) await eventually(() => expect(numbersOf(file)[0]).toBe(0));
 

@@ -65,7 +65,7 @@ test('every volume stays below its plan, and uses more than half of it', { timeo
   const cluster = await ClusterHosts.make(settings);
   await cluster.start();
   const client = cluster.node(1).client();
-  await client.topics.create('web', { shards, retentionAgeMs: retentionMs });
+  await client.topics.create('web', { shards, retentionAgeMs: retentionMs, ifNotExists: true });
   const appenders = await Promise.all(['web', 'web#1'].map((shard) => client.appender(shard)));
 
   const random = new SeededRandom(testSeed());

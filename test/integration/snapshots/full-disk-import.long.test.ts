@@ -6,6 +6,7 @@ import { expect, test } from 'vitest';
 import type { ReplicaInfo } from '../../../src/client/index.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { readStream } from '../support/contents.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import { fillUp, mountSmallFileSystem } from '../support/small-file-system.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { leftovers, patient, replicaOn, settingsWith, until } from '../support/written-cluster.js';
@@ -28,7 +29,7 @@ test('a disk that is full in the middle of an import: the node says so, and goes
   const texts: string[] = [];
   while (texts.length < 240) {
     const batch = [randomBytes(60_000).toString('hex')];
-    await client.append('a', batch);
+    await client.append('a', batch, firstBatchOf());
     texts.push(...batch);
   }
   const { archivedLsn } = await client.cluster.createSnapshot(1, { deadlineMs: 60_000 });
@@ -51,7 +52,7 @@ test('a disk that is full in the middle of an import: the node says so, and goes
   });
   console.log(`full disk during import: ${bootstrap!.problem}`);
   expect(host.process.hasExited).toBe(false);
-  await client.append('a', ['meanwhile']);
+  await client.append('a', ['meanwhile'], firstBatchOf());
   rmSync(filler);
   await until(
     client,

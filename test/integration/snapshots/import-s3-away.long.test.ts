@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { readStream } from '../support/contents.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import { S3Server, s3ServerBinary } from '../support/s3-server.js';
 import { leftovers, patient, replicaOn, settingsWith, until } from '../support/written-cluster.js';
 import { patienceMs } from '../../support/patience.js';
@@ -25,7 +26,7 @@ test.runIf(isSoak && s3ServerBinary !== undefined)(
     const texts: string[] = [];
     const append = async (): Promise<void> => {
       texts.push(randomBytes(60_000).toString('hex'));
-      await client.append('a', texts.slice(-1));
+      await client.append('a', texts.slice(-1), firstBatchOf());
     };
     while (texts.length < 160) await append();
     const { archivedLsn } = await client.cluster.createSnapshot(1, { deadlineMs: 60_000 });

@@ -190,7 +190,7 @@ async function threeNodes() {
   const cluster = await ClusterHosts.make(twoPartitions);
   await cluster.start();
   const client = cluster.client();
-  await client.streams.create('app');
+  await client.streams.create('app', { ifNotExists: true });
   await client.append('app', ['kept'], firstBatchOf('first'));
   return { cluster, client, epoch: await epochOf(client) };
 }
@@ -225,8 +225,9 @@ test.runIf(isSoak)('an accepted rollback cuts at the end of the longest log that
 test('a witness that returns to a majority without its records ends the epochs of just those streams', async () => {
   const { cluster, client, epoch } = await threeNodes();
   const { partition } = await client.streams.get('app');
-  let quiet = await client.streams.create('quiet-0');
-  for (let at = 1; quiet.partition !== partition; at += 1) quiet = await client.streams.create(`quiet-${at}`);
+  let quiet = await client.streams.create('quiet-0', { ifNotExists: true });
+  for (let at = 1; quiet.partition !== partition; at += 1)
+    quiet = await client.streams.create(`quiet-${at}`, { ifNotExists: true });
   await client.append(quiet.name, ['kept'], firstBatchOf('first'));
   await client.append('app', ['kept'], firstBatchOf('second'));
   await cluster.node(3).process.stop();
@@ -254,7 +255,7 @@ test.runIf(isSoak)('a partition of one replica gets new epochs when a peer has s
   const cluster = await ClusterHosts.make({ ...twoPartitions, cluster: { replicationFactor: 1 } });
   await cluster.start();
   const client = cluster.client();
-  const { epoch, partition } = await client.streams.create('app');
+  const { epoch, partition } = await client.streams.create('app', { ifNotExists: true });
   await client.append('app', ['kept', 'kept'], firstBatchOf('first'));
   const host = cluster.node(await cluster.leaderOf(partition, client));
   await host.process.stop();

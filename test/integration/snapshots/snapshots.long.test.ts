@@ -7,6 +7,7 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { exitOf, runHere, startProcess } from '../../cli/command-runner.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
+import { firstBatchOf } from '../support/first-batch.js';
 import { freeDevPorts } from '../support/free-ports.js';
 import { SeededRandom, testSeed } from '../support/random.js';
 import { S3Server, s3ServerBinary } from '../support/s3-server.js';
@@ -102,7 +103,7 @@ test('three nodes with a directory each take snapshots, trim nothing, and say wh
   await cluster.start();
   const client = cluster.client(patient);
   await client.streams.create('a', { ifNotExists: true });
-  await client.append('a', ['one']);
+  await client.append('a', ['one'], firstBatchOf());
   for (const id of [1, 2]) expect((await client.cluster.createSnapshot(id)).archivedLsn).toBeGreaterThan(0);
   const unproven = /^replicas \d, \d: the node has not proved that it sees this leader's snapshot repository$/;
   await until(client, 'trimming is held', ({ replicas }) =>

@@ -118,7 +118,7 @@ async function filledCluster() {
   const client = cluster.client(patient);
   // The topic will be over half of its retention, so counting both tiers would delete records.
   const limits = { localBytes, retentionBytes: Math.ceil(1.5 * records * lineOf(0).length), ifNotExists: true };
-  await expect.poll(() => client.topics.create(topic, limits)).toBeDefined();
+  await expect.poll(() => client.topics.create(topic, { ...limits, ifNotExists: true })).toBeDefined();
 
   for (let stage = 0; stage < stages; stage++) {
     const [from, to] = [stage, stage + 1].map((each) => Math.floor((each * (batches - 1)) / stages));

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { expect } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
 import type { ClusterHosts } from '../../integration/support/cluster-hosts.js';
+import { firstBatchOf } from '../../integration/support/first-batch.js';
 import { hasReleased } from '../../integration/support/sealed-history.js';
 import type { ServerHost } from '../../integration/support/server-process.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
@@ -103,7 +104,7 @@ export async function expectToGoOn(client: LogboomClient, { streams, pageToken }
       await expect(append(nextRecordNumber + 1)).rejects.toMatchObject({ reason: 'PRODUCER_GAP' });
       expect(await append(nextRecordNumber)).toMatchObject({ firstSeq: nextSeq++, repeated: false });
     }
-    await client.append(name, ['after the upgrade'], { fencingToken, expectedNextSeq: nextSeq });
+    await client.append(name, ['after the upgrade'], { fencingToken, expectedNextSeq: nextSeq, ...firstBatchOf() });
     const [appended] = await client.readPage(name, { fromSeq: nextSeq });
     expect(appended?.text).toBe('after the upgrade');
   }
