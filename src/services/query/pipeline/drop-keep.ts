@@ -2,7 +2,7 @@
 import type { Stage } from '../common/syntax.js';
 import { compileMatcher } from './matcher.js';
 import type { CompiledStage, StageFields, Known, StagePosition, View } from './stage.js';
-import { errorDetailsLabel, errorLabel, isErrorLabel, Layer, removeField } from './stage.js';
+import { anyLabel, errorDetailsLabel, errorLabel, isErrorLabel, Layer, removeField } from './stage.js';
 
 type Label = (name: string) => string;
 
@@ -35,11 +35,18 @@ export function compileDropOrKeep(
   const isUnchanged = (known: Known, name: string): boolean =>
     known(name) !== undefined && labelAfter(known, name) === known(name);
   const inputLabel: Label = (name) => input.label(name);
+  const doubts = (name: string): boolean => {
+    if (name !== anyLabel) return !alwaysRemoves(name) && input.doubts(name);
+    if (type === 'drop') return input.doubts(anyLabel);
+    // The error stays among the labels, and would be absent without its failure.
+    return input.label(errorLabel) !== '' || [...names, ...conditional].some((kept) => input.doubts(kept));
+  };
 
   return {
     output: new RemovingLayer(
       input,
       (name) => labelAfter(inputLabel, name),
+      doubts,
       (fields) => {
         for (const kind of [fields.labels, fields.attributes, fields.parsed])
           for (const [name, value] of kind) if (removes(name, value)) removeField(fields, name);
@@ -57,16 +64,22 @@ export function compileDropOrKeep(
 
 class RemovingLayer extends Layer {
   readonly #label: Label;
+  readonly #doubts: View['doubts'];
   readonly #remove: (fields: StageFields) => void;
 
-  constructor(input: View, label: Label, remove: (fields: StageFields) => void) {
+  constructor(input: View, label: Label, doubts: View['doubts'], remove: (fields: StageFields) => void) {
     super(input);
     this.#label = label;
+    this.#doubts = doubts;
     this.#remove = remove;
   }
 
   override label(name: string): string {
     return this.#label(name);
+  }
+
+  override doubts(name: string): boolean {
+    return this.#doubts(name);
   }
 
   override fields(): StageFields {

@@ -13,9 +13,9 @@ import type { SentValues } from './sent-values.js';
 import type { CompiledStage, StageFailure, StageFields, Known, StagePosition, View } from './stage.js';
 import {
   addFailure,
+  anyLabel,
   errorDetailsLabel,
   errorLabel,
-  extractedSuffix,
   failureLabel,
   isErrorLabel,
   Layer,
@@ -81,8 +81,7 @@ class DoubtWatch extends Layer {
   }
 
   override fields(): StageFields {
-    // Every parser may give a name with this suffix, so it stands for the labels that a failure has kept away.
-    this.hasDoubt ||= this.input.doubts(extractedSuffix);
+    this.hasDoubt ||= this.input.doubts(anyLabel);
     const fields = this.input.fields();
     this.hasDoubt ||= [...fields.parsed.keys()].some((name) => this.input.doubts(name));
     return fields;

@@ -15,6 +15,9 @@ export const errorDetailsLabel = '__error_details__';
 
 export { extractedSuffix } from '../common/records.js';
 
+/** Every parser may give a name with this suffix, so in `doubts` it stands for the labels that a failure has kept away. */
+export const anyLabel = extractedSuffix;
+
 export function isErrorLabel(name: string): boolean {
   return name === errorLabel || name === errorDetailsLabel;
 }
