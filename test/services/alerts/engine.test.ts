@@ -195,6 +195,28 @@ describe('a log query', () => {
     });
   });
 
+  test.each([
+    { lagSeconds: 50, lastError: '', story: ['L firing', 'L resolved'] },
+    { lagSeconds: 70, lastError: expect.stringContaining('over a minute behind'), story: ['L firing'] },
+  ])('that stays $lagSeconds s behind fails only beyond a minute', async ({ lagSeconds, lastError, story }) => {
+    const world = new AlertWorld();
+    const linesOf = (seconds: number): string[] => Array.from({ length: 100 * seconds }, () => 'fine');
+    const keepUp = async (seconds: number): Promise<void> => {
+      for (let second = 0; second < seconds; second += 1) {
+        world.append('t', ...linesOf(1));
+        await world.pass(1);
+      }
+    };
+    world.scanMs = 1000;
+    await world.apply([logRule]);
+    world.append('t', 'boom', ...linesOf(lagSeconds));
+    await keepUp(45);
+    expect(world.receivers[0].story).toEqual(['L firing']);
+    await keepUp(135);
+    expect(await world.statuses()).toMatchObject([{ lastError }]);
+    expect(world.receivers[0].story.filter((line) => line.startsWith('L '))).toEqual(story);
+  });
+
   test('shares its reads with many others, which cost nothing while idle, and stores positions lazily', async () => {
     const world = new AlertWorld();
     world.append('t', 'old');

@@ -116,6 +116,8 @@ export class AlertWorld {
   unknownReceiver = '';
   readonly evaluatedMs: number[] = [];
   scans = 0;
+  /** A scan reads up to 100 records in this time. */
+  scanMs = 0;
   featureLevel = fourthFeatureLevel;
   retentionAgeMs = 0;
   readonly queries = this.#queries();
@@ -281,6 +283,7 @@ export class AlertWorld {
       }),
       scan: async ({ stream, from, end, rules }) => {
         this.scans += 1;
+        if (this.scanMs > 0) await sleep(this.clock, this.scanMs);
         const { firstSeq } = this.shards.get(stream)!;
         if (rules.some(({ expr }) => expr === this.poison)) throw new LogboomError('WORKER_FAILED', 'out of memory');
         if (from.seq < this.readableFromSeq) throw new Error('The repository is away.');

@@ -9,14 +9,12 @@ import { reaches, type Rule } from '../state/rule.js';
 import type { RuleHealthTracker } from './health.js';
 import { alertsPerChange, change, nowMsOf, readableBy, type TermParts } from './parts.js';
 import type { Presenter } from './presenter.js';
-import { ShardFollower } from './shard-follower.js';
+import { lagMsMax, ShardFollower } from './shard-follower.js';
 
 const listEveryMs = 400;
 /** The pause after a slow listing is this multiple of its duration, up to five seconds. */
 const listingShare = 5;
 const stepsAtOnce = 4;
-/** A rule that is further behind counts as failing. */
-const lagMsMax = 60_000;
 const forgottenAtOnce = 100;
 
 /** Returns the topics to list for these rules. Undefined means all topics. */

@@ -16,6 +16,8 @@ import { alertsMaxOf, type Rule } from '../state/rule.js';
 import { change, expandLabels, hasFourthLevel, nowMsOf, readableBy, type TermParts } from './parts.js';
 import type { Presenter } from './presenter.js';
 
+/** A rule that is further behind counts as failing. */
+export const lagMsMax = 60_000;
 /** Positions that no alert depends on are stored this often. The next leader reads the records since then again. */
 const lazyMs = 10_000;
 const retry = { minMs: 500, maxMs: 30_000 };
@@ -77,6 +79,8 @@ export class ShardFollower {
   #revision: number | undefined;
   #unstoredSinceMs = Infinity;
   #reached: ShardTarget | undefined;
+  /** The recent listings whose end the rules have not reached, oldest first. */
+  #unread: readonly ShardTarget[] = [];
   #checkMs = Infinity;
 
   constructor(parts: TermParts, presenter: Presenter, stream: string, target: ShardTarget) {
@@ -119,9 +123,7 @@ export class ShardFollower {
       }
       if (clock.monotonicMs() >= this.#unstoredSinceMs + lazyMs) await this.#store(this.#positions, () => {});
       this.failure = undefined;
-      const hasMore = this.#behind(this.#ready(target), target).size > 0;
-      this.#reached = hasMore ? undefined : target;
-      if (!hasMore) this.readUpToMs = target.listedMs;
+      this.#noteProgress(target);
     } catch (error) {
       this.#parts.stopIfBroken(error);
       const count = (this.failure?.count ?? 0) + 1;
@@ -133,6 +135,18 @@ export class ShardFollower {
   /** A rule that may not read the topic misses nothing in it, and its author must not learn its name from an error. */
   concerns(rule: Rule): boolean {
     return this.#mayRead(rule, topicOfStream(this.#stream)) !== false;
+  }
+
+  /** Under a steady load the rules may never reach the newest listing, so the earlier ones tell how far they have read. */
+  #noteProgress(target: ShardTarget): void {
+    const behind = [...this.#behind(this.#ready(target), target).values()];
+    const isRecent = ({ listedMs }: ShardTarget): boolean =>
+      listedMs < target.listedMs && target.listedMs - listedMs <= lagMsMax;
+    const listings = [...this.#unread.filter(isRecent), target];
+    const lastRead = listings.findLastIndex(({ end }) => !behind.some((position) => isBehind(position, end)));
+    this.readUpToMs = listings[lastRead]?.listedMs ?? this.readUpToMs;
+    this.#unread = listings.slice(lastRead + 1);
+    this.#reached = behind.length > 0 ? undefined : target;
   }
 
   #unreadable(error: unknown): string {
