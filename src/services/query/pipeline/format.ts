@@ -49,6 +49,7 @@ class FormatLayer extends Layer {
   }
 
   override doubts(name: string): boolean {
+    if (name === anyLabel) return this.doubted.size > 0 || this.input.doubts(name);
     return this.doubted.has(name) || (!this.changes.has(name) && this.input.doubts(name));
   }
 

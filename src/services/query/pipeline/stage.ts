@@ -15,8 +15,11 @@ export const errorDetailsLabel = '__error_details__';
 
 export { extractedSuffix } from '../common/records.js';
 
-/** Every parser may give a name with this suffix, so in `doubts` it stands for the labels that a failure has kept away. */
-export const anyLabel = extractedSuffix;
+/**
+ * In `doubts`, this stands for the labels that a failure has kept away. No label has this name, and every parser may give
+ * one with its suffix.
+ */
+export const anyLabel = `#${extractedSuffix}`;
 
 export function isErrorLabel(name: string): boolean {
   return name === errorLabel || name === errorDetailsLabel;
