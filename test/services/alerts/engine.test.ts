@@ -169,6 +169,16 @@ describe('a metric query', () => {
 });
 
 describe('a log query', () => {
+  /** With a `scanMs` of 1000, the rules need so many seconds for these lines. */
+  const linesOf = (seconds: number): string[] => Array.from({ length: 100 * seconds }, () => 'fine');
+
+  async function passLoaded(world: AlertWorld, seconds: number): Promise<void> {
+    for (let second = 0; second < seconds; second += 1) {
+      world.append('t', ...linesOf(1));
+      await world.pass(1);
+    }
+  }
+
   test('counts each record once through failovers and lost answers, and resolves only after a quiet time that it has read', async () => {
     const world = new AlertWorld();
     world.append('t', 'boom before');
@@ -200,21 +210,46 @@ describe('a log query', () => {
     { lagSeconds: 70, lastError: expect.stringContaining('over a minute behind'), story: ['L firing'] },
   ])('that stays $lagSeconds s behind fails only beyond a minute', async ({ lagSeconds, lastError, story }) => {
     const world = new AlertWorld();
-    const linesOf = (seconds: number): string[] => Array.from({ length: 100 * seconds }, () => 'fine');
-    const keepUp = async (seconds: number): Promise<void> => {
-      for (let second = 0; second < seconds; second += 1) {
-        world.append('t', ...linesOf(1));
-        await world.pass(1);
-      }
-    };
     world.scanMs = 1000;
     await world.apply([logRule]);
     world.append('t', 'boom', ...linesOf(lagSeconds));
-    await keepUp(45);
+    await passLoaded(world, 45);
     expect(world.receivers[0].story).toEqual(['L firing']);
-    await keepUp(135);
+    await passLoaded(world, 135);
     expect(await world.statuses()).toMatchObject([{ lastError }]);
     expect(world.receivers[0].story.filter((line) => line.startsWith('L '))).toEqual(story);
+  });
+
+  test('does not resolve before its unread matches when the clock goes back', async () => {
+    const world = new AlertWorld();
+    world.scanMs = 1000;
+    await world.apply([logRule]);
+    world.clock.leapMs = 3_600_000;
+    world.append('t', ...linesOf(5));
+    await passLoaded(world, 20);
+    world.append('t', 'boom', ...linesOf(90), 'boom');
+    await passLoaded(world, 2);
+    world.clock.leapMs = 0;
+    await passLoaded(world, 120);
+    expect(world.receivers[0].story.filter((line) => line.startsWith('L '))).toEqual(['L firing']);
+    expect(await world.statuses()).toMatchObject([{ lastError: expect.stringContaining('over a minute behind') }]);
+  });
+
+  test('does not resolve while it catches up after a failure', async () => {
+    const world = new AlertWorld();
+    world.scanMs = 1000;
+    await world.apply([logRule, { alert: 'Other', expr: '{topic="t"} |= "never"' }]);
+    world.append('t', 'boom');
+    await world.pass(3);
+    world.poison = logRule.expr;
+    world.append('t', ...linesOf(4));
+    for (let second = 0; second < 100; second += 1) {
+      if (second === 50) world.poison = '';
+      if (second >= 10) world.append('t', 'boom');
+      await world.pass(1);
+    }
+    expect(await world.statuses()).toMatchObject([{ lastError: '' }, { lastError: '' }]);
+    expect(world.receivers[0].story.filter((line) => line.startsWith('L '))).toEqual(['L firing']);
   });
 
   test('shares its reads with many others, which cost nothing while idle, and stores positions lazily', async () => {

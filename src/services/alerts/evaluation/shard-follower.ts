@@ -62,10 +62,8 @@ function scannedOf(rule: Rule): ScannedRule {
 
 export class ShardFollower {
   target: ShardTarget;
-  /** Every healthy rule has read all records that the shard had at this time. */
-  readUpToMs = 0;
-  /** The time at which this node began to follow the shard. */
-  readonly sinceMs: number;
+  /** The lag counts from this time until the rules have read a listing. */
+  sinceMs: number;
   /** A failure of the whole shard, which affects all of its rules. */
   failure: Failure | undefined;
   /** The failures of single rules, whose positions stay behind the others. */
@@ -79,6 +77,8 @@ export class ShardFollower {
   #revision: number | undefined;
   #unstoredSinceMs = Infinity;
   #reached: ShardTarget | undefined;
+  /** The newest listing whose end the healthy rules have reached. */
+  #read: ShardTarget | undefined;
   /** The recent listings whose end the rules have not reached, oldest first. */
   #unread: readonly ShardTarget[] = [];
   #checkMs = Infinity;
@@ -91,6 +91,11 @@ export class ShardFollower {
     this.sinceMs = target.listedMs;
   }
 
+  /** Every healthy rule has read all records that the shard had at this time. */
+  get readUpToMs(): number {
+    return this.#read?.listedMs ?? 0;
+  }
+
   /**
    * Returns whether a step has something to do. The check takes constant time for a shard without new records, however
    * many rules it has.
@@ -98,10 +103,10 @@ export class ShardFollower {
   hasWork(): boolean {
     const nowMs = this.#parts.environment.clock.monotonicMs();
     if (this.failure !== undefined) return nowMs >= this.failure.retryMs;
-    const { end, rules, listedMs } = this.target;
+    const { end, rules } = this.target;
     const reached = this.#reached;
     if (reached?.rules !== rules || reached.end.seq !== end.seq || isBehind(reached.end, end)) return true;
-    this.readUpToMs = listedMs;
+    this.#read = this.target;
     return nowMs >= Math.min(this.#checkMs, this.#unstoredSinceMs + lazyMs);
   }
 
@@ -112,7 +117,9 @@ export class ShardFollower {
     try {
       this.#load((await this.#parts.table.readApplied()).entries, target);
       const ready = this.#ready(target);
-      for (const { position, ids } of byPosition(this.#behind(ready, target))) {
+      const behind = this.#behind(ready, target);
+      this.#checkProgress(target, [...behind.values()]);
+      for (const { position, ids } of byPosition(behind)) {
         await this.#parts.inFlight.track(
           this.#scan(
             ids.map((id) => ready.get(id) as Rule),
@@ -137,14 +144,22 @@ export class ShardFollower {
     return this.#mayRead(rule, topicOfStream(this.#stream)) !== false;
   }
 
+  /** A rule that resumes after a failure may be behind what the others have read, and the wall clock may go back. */
+  #checkProgress({ listedMs }: ShardTarget, behind: readonly RulePosition[]): void {
+    const read = this.#read;
+    const isOutdated = read !== undefined && (read.listedMs > listedMs || !haveRead(behind, read));
+    if (isOutdated) this.#read = undefined;
+    if (isOutdated || this.sinceMs > listedMs) this.sinceMs = listedMs;
+  }
+
   /** Under a steady load the rules may never reach the newest listing, so the earlier ones tell how far they have read. */
   #noteProgress(target: ShardTarget): void {
     const behind = [...this.#behind(this.#ready(target), target).values()];
     const isRecent = ({ listedMs }: ShardTarget): boolean =>
       listedMs < target.listedMs && target.listedMs - listedMs <= lagMsMax;
     const listings = [...this.#unread.filter(isRecent), target];
-    const lastRead = listings.findLastIndex(({ end }) => !behind.some((position) => isBehind(position, end)));
-    this.readUpToMs = listings[lastRead]?.listedMs ?? this.readUpToMs;
+    const lastRead = listings.findLastIndex((listing) => haveRead(behind, listing));
+    this.#read = listings[lastRead] ?? this.#read;
     this.#unread = listings.slice(lastRead + 1);
     this.#reached = behind.length > 0 ? undefined : target;
   }
@@ -329,6 +344,9 @@ export class ShardFollower {
 /** A shard that has gone back can have new records below the position. */
 const isBehind = ({ epoch, seq, lastAppendMs = Infinity }: RulePosition, end: RulePosition): boolean =>
   epoch !== end.epoch || seq < end.seq || lastAppendMs < (end.lastAppendMs ?? 0);
+
+const haveRead = (positions: readonly RulePosition[], { end }: ShardTarget): boolean =>
+  !positions.some((position) => isBehind(position, end));
 
 /** A broken invariant is no problem of one rule, so it is thrown on to `step`. */
 function ruleProblemOf(error: unknown): string {
