@@ -88,7 +88,7 @@ async function numberedLog() {
     expect(taken.join()).toBe(Array.from({ length: count }, (_, number) => number).join());
     expect(losses).toEqual([]);
   };
-  return { tracker, reading, afterListing, write, copyAndTruncate, read, scanAndRead, expectLines };
+  return { live, taken, tracker, reading, afterListing, write, copyAndTruncate, read, scanAndRead, expectLines };
 }
 
 test.each([0, 10, 100, 200])(
@@ -117,6 +117,27 @@ test('the growth of a file that was read to its end comes from memory, also afte
   copyAndTruncate();
   await read();
   expectLines(210);
+});
+
+test('a copy that is not past its header yet belongs to the live file, and not to a deleted one with that header', async () => {
+  const { live, taken, tracker, write, copyAndTruncate, scanAndRead } = await numberedLog();
+  write(0, 3);
+  await scanAndRead();
+  copyAndTruncate();
+  write(0, 1);
+  write(3, 5);
+  while (!(await tracker.scan()));
+
+  fs.writeFileSync(`${live}.2.gz`, gzipSync(fs.readFileSync(`${live}.1`)));
+  fs.unlinkSync(`${live}.1`);
+  const content = fs.readFileSync(live);
+  fs.writeFileSync(`${live}.1`, content.subarray(0, 50));
+  await scanAndRead();
+  await scanAndRead();
+  fs.appendFileSync(`${live}.1`, content.subarray(50));
+  fs.truncateSync(live);
+  await scanAndRead();
+  expect(taken).toEqual([0, 1, 2, 0, 3, 4]);
 });
 
 test('a copy that overwrites a finished rotation during a scan is found', async () => {

@@ -48,7 +48,7 @@ export async function classifyUnknown(
     if (isBegun && originals.some((other) => !other.entry && other.record.source === entry.source)) continue;
     let start = starts.get(file);
     if (entry.givenIndex === undefined || context.seenSources.has(entry.source))
-      for (const original of originals) {
+      for (const original of file.isCompressed ? originals : liveFirst(originals)) {
         if (start || original.record.source !== entry.source || original.record.copyOf !== undefined) continue;
         const position = await copiedPart(file, original);
         if (!position) continue;
@@ -84,6 +84,11 @@ export async function classifyUnknown(
     if (isHeld) originals.push({ record: generation.record, file, entry: undefined });
   }
   return [...rotated, ...live];
+}
+
+/** The copy that `copytruncate` is making may not be past a header yet, which a deleted file has too. */
+function liveFirst<Original extends CandidateFile>(originals: readonly Original[]): Original[] {
+  return originals.toSorted((a, b) => Number(b.entry?.isLive ?? false) - Number(a.entry?.isLive ?? false));
 }
 
 /** Records the history files that cannot be opened, so that a later scan does not take them for new files. */
