@@ -206,8 +206,8 @@ describe('a log query', () => {
   });
 
   test.each([
-    { lagSeconds: 50, lastError: '', story: ['L firing', 'L resolved'] },
-    { lagSeconds: 70, lastError: expect.stringContaining('over a minute behind'), story: ['L firing'] },
+    { lagSeconds: 50, lastError: /^$/, story: ['L firing', 'L resolved'] },
+    { lagSeconds: 70, lastError: /over a minute behind/, story: ['L firing'] },
   ])('that stays $lagSeconds s behind fails only beyond a minute', async ({ lagSeconds, lastError, story }) => {
     const world = new AlertWorld();
     world.scanMs = 1000;
@@ -216,7 +216,7 @@ describe('a log query', () => {
     await passLoaded(world, 45);
     expect(world.receivers[0].story).toEqual(['L firing']);
     await passLoaded(world, 135);
-    expect(await world.statuses()).toMatchObject([{ lastError }]);
+    expect((await world.statuses())[0]!.lastError).toMatch(lastError);
     expect(world.receivers[0].story.filter((line) => line.startsWith('L '))).toEqual(story);
   });
 
@@ -232,7 +232,7 @@ describe('a log query', () => {
     world.clock.leapMs = 0;
     await passLoaded(world, 120);
     expect(world.receivers[0].story.filter((line) => line.startsWith('L '))).toEqual(['L firing']);
-    expect(await world.statuses()).toMatchObject([{ lastError: expect.stringContaining('over a minute behind') }]);
+    expect((await world.statuses())[0]!.lastError).toContain('over a minute behind');
   });
 
   test('does not resolve while it catches up after a failure', async () => {
