@@ -235,10 +235,23 @@ describe('a log query', () => {
     expect((await world.statuses())[0]!.lastError).toContain('over a minute behind');
   });
 
+  test('reports its lag although it began while the clock was ahead', async () => {
+    const world = new AlertWorld();
+    world.scanMs = 1000;
+    await world.apply([logRule]);
+    world.clock.leapMs = 3_600_000;
+    world.append('t', ...linesOf(200));
+    await world.pass(5);
+    world.clock.leapMs = 0;
+    await world.pass(70);
+    expect((await world.statuses())[0]!.lastError).toContain('over a minute behind');
+  });
+
   test('does not resolve while it catches up after a failure', async () => {
     const world = new AlertWorld();
     world.scanMs = 1000;
     await world.apply([logRule, { alert: 'Other', expr: '{topic="t"} |= "never"' }]);
+    await passLoaded(world, 70);
     world.append('t', 'boom');
     await world.pass(3);
     world.poison = logRule.expr;
@@ -247,6 +260,7 @@ describe('a log query', () => {
       if (second === 50) world.poison = '';
       if (second >= 10) world.append('t', 'boom');
       await world.pass(1);
+      expect((await world.statuses())[1]!.lastError).toBe('');
     }
     expect(await world.statuses()).toMatchObject([{ lastError: '' }, { lastError: '' }]);
     expect(world.receivers[0].story.filter((line) => line.startsWith('L '))).toEqual(['L firing']);

@@ -74,6 +74,7 @@ it.each([
     false,
   ],
   ['| json | drop __error__ | label_format _extracted="x" | line_format "{{.}}" != "info"', 'plain', false],
+  ['| json | drop __error__ | drop host | line_format "{{.}}" != "info"', 'plain', false],
   ['| json | keep level | level != "info"', 'plain', false],
   ['| json | drop level="debug" | level != "info"', 'plain', false],
   ['| json | drop __error__ | keep level | line_format "{{.}}" != "info"', 'plain', false],
