@@ -266,6 +266,24 @@ describe('a log query', () => {
     expect(world.receivers[0].story.filter((line) => line.startsWith('L '))).toEqual(['L firing']);
   });
 
+  test.each([
+    { matchesUntil: 90, story: ['L firing'] },
+    { matchesUntil: 20, story: ['L firing', 'L resolved'] },
+  ])(
+    'reads its matches until second $matchesUntil first when its permission returns',
+    async ({ matchesUntil, story }) => {
+      const world = new AlertWorld();
+      await world.apply([logRule]);
+      for (let second = 0; second < 90; second += 1) {
+        if (second === 10) world.mayRead = () => false;
+        if (second === 50) world.mayRead = () => true;
+        if (second < matchesUntil) world.append('t', 'boom');
+        await world.pass(1);
+      }
+      expect(world.receivers[0].story.filter((line) => line.startsWith('L '))).toEqual(story);
+    },
+  );
+
   test('shares its reads with many others, which cost nothing while idle, and stores positions lazily', async () => {
     const world = new AlertWorld();
     world.append('t', 'old');

@@ -172,11 +172,12 @@ export class LogRules {
     // A time from a clock that was ahead would keep the alert firing until that time.
     const isAhead = (alert: StoredAlert): boolean =>
       isActive(alert) && (alert.quietSinceMs ?? 0) > nowMsOf(this.#parts);
-    const due = this.#rules.flatMap((rule) =>
-      [...entries.alertsOf(rule.id)]
-        .filter(([, alert]) => isOver(rule, alert) || isAhead(alert))
-        .map(([key]) => ({ rule, key })),
-    );
+    const isLeftBehind = (rule: Rule): boolean =>
+      [...this.#followers.values()].some((follower) => follower.hasLeftBehind(rule));
+    const due = this.#rules.flatMap((rule) => {
+      const alerts = [...entries.alertsOf(rule.id)].filter(([, alert]) => isOver(rule, alert) || isAhead(alert));
+      return alerts.length === 0 || isLeftBehind(rule) ? [] : alerts.map(([key]) => ({ rule, key }));
+    });
     if (due.length === 0) return;
     await change(this.#parts, (draft) => {
       for (const { rule, key } of due.slice(0, alertsPerChange(this.#parts))) {

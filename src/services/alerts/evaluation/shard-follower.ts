@@ -96,6 +96,12 @@ export class ShardFollower {
     return this.#read?.listedMs ?? 0;
   }
 
+  /** The others read on while a rule is refused, so `readUpToMs` does not hold for it until it has resumed. */
+  hasLeftBehind({ id }: Rule): boolean {
+    const position = this.#positions.get(id);
+    return position !== undefined && this.#read !== undefined && isBehind(position, this.#read.end);
+  }
+
   /**
    * Returns whether a step has something to do. The check takes constant time for a shard without new records, however
    * many rules it has.
