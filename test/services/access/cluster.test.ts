@@ -15,6 +15,7 @@ import { batchOf } from '../../support/test-node.js';
 import { callsOf, type Call } from '../groups/support.js';
 import { KafkaClient } from '../protocols/kafka/support/kafka-client.js';
 import { logIn } from '../protocols/postgres/support/client.js';
+import { statusOfRead } from './sign-in/support.js';
 
 const ops = {
   token: 'ops',
@@ -104,7 +105,7 @@ test('tokens work and end on every node, through a failover, and on a node that 
   await Promise.all(Array.from({ length: 180 }, (_, index) => at(other)('SetRole', { role: role(index) })));
   await links[leader - 1]!.setCut(false);
   await eventually(async () => expect(await statuses(late.token)).toEqual([200, 200, 200]));
-  expect(await statuses(leaked.token)).toEqual([401, 401, 401]);
+  for (const { node } of nodes) expect(await statusOfRead(node.addresses.api, leaked.token)).toBe(401);
 
   const codes = async (): Promise<string[]> =>
     (await call('Diagnose', {})).findings.map(({ code }) => code).filter((code) => code.startsWith('TOKEN_'));

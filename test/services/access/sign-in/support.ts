@@ -35,10 +35,15 @@ export async function addRoleAndRecords(node: TestNode): Promise<void> {
   for (const topic of ['web', 'billing']) await administer(node, `append ${topic}`, `line of ${topic}\n`);
 }
 
-export async function statusOfRead(url: string, token: string, topic = 'web'): Promise<number> {
-  const response = await fetch(`${url}/v1/topics/${topic}/records`, { headers: { authorization: `Bearer ${token}` } });
-  await response.text();
-  return response.status;
+/** It retries as a sender does, because a node whose copy of the tokens is a few seconds old calls no token invalid. */
+export function statusOfRead(url: string, token: string, topic = 'web'): Promise<number> {
+  return eventually(async () => {
+    const response = await fetch(`${url}/v1/topics/${topic}/records`, {
+      headers: { authorization: `Bearer ${token}` },
+    });
+    expect(await response.text()).not.toContain('ACCESS_UNAVAILABLE');
+    return response.status;
+  });
 }
 
 /** @param follow opens the link, and returns what is to be pasted */
