@@ -15,11 +15,12 @@ import type {
   SearchStats,
 } from '../../../../src/services/query/common/shard-search.js';
 import type { RecordSpan } from '../../../../src/services/query/common/segments.js';
-import { bothSpans } from '../../../../src/services/query/common/spans.js';
+import { bothSpans, touches } from '../../../../src/services/query/common/spans.js';
 import { evaluateTask } from '../../../../src/services/query/metrics/tasks.js';
 import type { ScanInput } from '../../../../src/services/query/scan/batch-scan.js';
 import { unpackBatches } from '../../../../src/services/query/scan/packing.js';
 import { scanTask } from '../../../../src/services/query/scan/tasks.js';
+import { isBehind } from '../../../../src/services/query/scan/top-hits.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
@@ -122,12 +123,18 @@ function setUp({ lines: given, isInOrder, layout, cuts, query }: Case, time: Tim
   return { shard, range, matches };
 }
 
-function expectTruthful(work: SearchStats, shard: FakeShard, { fromSeq, toSeq }: SeqRange): void {
-  const blocks = shard.segments
-    .filter((each) => Math.max(fromSeq, each.fromSeq) < Math.min(toSeq, each.toSeq) && !shard.discarded.includes(each))
-    .reduce((sum, { blockCount }) => sum + blockCount, 0);
-  // After a few damaged files, a search does without the others.
-  const allowed = shard.discarded.length > 3 ? [0, blocks] : [blocks];
+function expectTruthful(
+  work: SearchStats,
+  shard: FakeShard,
+  { fromSeq, toSeq }: SeqRange,
+  isRuledOut: (segment: RecordSpan) => boolean = () => false,
+): void {
+  const segments = shard.segments.filter(
+    (each) => Math.max(fromSeq, each.fromSeq) < Math.min(toSeq, each.toSeq) && !shard.discarded.includes(each),
+  );
+  const blocksOf = (some: typeof segments): number => some.reduce((sum, { blockCount }) => sum + blockCount, 0);
+  // After a few damaged files, a search opens no others, but it still skips those that their times rule out.
+  const allowed = [blocksOf(segments), ...(shard.discarded.length > 3 ? [blocksOf(segments.filter(isRuledOut))] : [])];
   expect(allowed).toContain(work.blocksSkipped + work.blocksCounted + work.blocksScanned);
   expect([work.recordsDone, work.recordsTotal]).toEqual([toSeq - fromSeq, toSeq - fromSeq]);
   expect(shard.discarded.splice(0).filter(({ path }) => !shard.spoilt.has(path))).toEqual([]);
@@ -145,7 +152,8 @@ describe('with any layout of batches and any state of the index', () => {
       const left = matches.toSorted((a, b) => Number(a.timeNanos - b.timeNanos));
       if (page.direction === 'backward') left.reverse();
       for (let after: HitKey | undefined, hasMore = true; hasMore;) {
-        const result = await run(shard, hitsOf({ ...page, query: given.query, time: given.time, after }), range);
+        const search = hitsOf({ ...page, query: given.query, time: given.time, after });
+        const result = await run(shard, search, range);
         const { hits } = result;
         const decoded = hits.map(({ bytes }) => Hit.decode(bytes));
         expect(decoded.map(({ topic, shard, seq, line }) => [topic, shard, seq, Buffer.from(line).toString()])).toEqual(
@@ -156,7 +164,7 @@ describe('with any layout of batches and any state of the index', () => {
         expect(isFull(Math.max(0, hits.length - 1))).toBe(false);
         ({ hasMore } = result);
         if (hasMore) expect(isFull(hits.length)).toBe(true);
-        expectTruthful(result.work, shard, range);
+        expectTruthful(result.work, shard, range, (each) => !touches(each, given.time) || isBehind(each, search));
         after = hits.at(-1);
       }
       expect(left).toEqual([]);
@@ -228,7 +236,7 @@ describe('with any layout of batches and any state of the index', () => {
         sources: expected.slice(0, limit),
         truncated: expected.length > limit,
       });
-      expectTruthful(work, shard, range);
+      expectTruthful(work, shard, range, (each) => !touches(each, time));
       const names = await run(shard, { ...search, by: [], namesOnly: true }, range);
       expect(ListSourcesResponse.decode(names.partial)).toMatchObject({
         sources: [],
