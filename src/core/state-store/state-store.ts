@@ -452,6 +452,8 @@ export class PairedStateStore implements StateStore {
         else this.#corruption.noteValue(database, Buffer.from(keyHex, 'hex'));
       }
       return outcome;
+    } catch (error) {
+      throw error instanceof StoreFailure ? this.#readError(error) : error;
     } finally {
       await snapshot.close();
     }

@@ -111,6 +111,17 @@ test.each(['records', 'index'] as const)(
   },
 );
 
+test('a read that fails during a verification is a failure of the store, and no damage', async () => {
+  const fixture = await simulated();
+  const store = await opened(fixture);
+  await apply(store, 50);
+  await store.flush();
+  fixture.provider.faults.readFailuresPerMille = 1000;
+  expect(await reasonOf(store.verify())).toBe('STATE_STORE_FAILED');
+  fixture.provider.faults.readFailuresPerMille = 0;
+  expect((await store.verify()).damaged).toEqual([]);
+});
+
 test('rot in a table file of LevelDB is found', async () => {
   const fixture = await onLevelDb();
   const store = await opened(fixture);
