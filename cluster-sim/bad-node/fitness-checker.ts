@@ -21,7 +21,10 @@ const grounds: Readonly<Record<string, (cluster: Cluster, node: SimulatedNode) =
   SLOW_LINK: (cluster, node) => cluster.plan.profile === 'congestion' || hasBadLink(cluster, node),
   UNREACHABLE: (cluster, node) => node.clock.isPaused || hasBadLink(cluster, node),
   REPOSITORY: ({ nodes }, node) =>
-    node.repository?.hasFaultOfItsOwn === true || nodes.some(({ repository }) => repository?.hasPinnedItsOwn === true),
+    node.repository?.hasFaultOfItsOwn === true ||
+    nodes.some(
+      ({ repository }) => repository !== undefined && (repository.hasPinnedItsOwn || repository.isSparedByOutage),
+    ),
 };
 
 export function checkSoundNodesStayFit(cluster: Cluster): void {

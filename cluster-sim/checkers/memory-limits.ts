@@ -1,5 +1,7 @@
 /** What a node holds in memory, against the limits that it is configured with: looked at now and then. */
 import type { RaftStatus } from '../../src/core/raft/types.js';
+import { memtableEntryCharge } from '../../src/core/state-store/common/ordered-store.js';
+import { deletionEntryBytes } from '../../src/core/state-store/common/sealed-values.js';
 import { defaultLinkOptions } from '../../src/core/transport/common/options.js';
 import { entryFrameBytes } from '../../src/core/wal/frame.js';
 import { largeCheckpointBytes } from '../clients/checkpoint-keepers.js';
@@ -29,6 +31,8 @@ export interface Held {
   readonly settings: NodeSettings;
   /** What waits for the connection to one other node, at most. */
   readonly queuedBytes: number;
+  /** How many deletions the sweeps of all stores have executed so far. */
+  readonly swept: number;
   readonly manager: {
     readonly walMemory: { readonly pendingBytes: number; readonly cacheBytes: number };
     readonly replicas: readonly HeldReplica[];
@@ -52,6 +56,8 @@ export class MemoryLimits {
   readonly #verdict: Verdict;
   readonly #commandBytes: number;
   readonly #onFullReads: () => void;
+  /** The map holds each replica's `swept` of the last look that found its held writes within their limit. */
+  readonly #sweptBefore = new Map<string, number>();
 
   /** @param onFullReads told of a replica that takes no further reads */
   constructor(
@@ -73,7 +79,7 @@ export class MemoryLimits {
   }
 
   /** @param others settings of all nodes that may lead */
-  look({ id, settings, queuedBytes, manager }: Held, others: readonly NodeSettings[]): void {
+  look({ id, settings, queuedBytes, swept, manager }: Held, others: readonly NodeSettings[]): void {
     const { replicas, walMemory } = manager;
     const groupBytes = settings.groupEntriesMax * this.#commandBytes + indexMemtableBytesMax;
     let dirtyBytes = 0;
@@ -83,7 +89,7 @@ export class MemoryLimits {
       const where = `node ${id}, partition ${partitionId}`;
       dirtyBytes += storeStats.dirtyBytes;
       this.#keeps(where, 'proposals', proposals.pending.bytes, settings.proposalBytesMax + this.#commandBytes);
-      this.#keeps(where, 'held writes', storeStats.heldBytes, settings.heldBytesMax + groupBytes);
+      this.#lookAtHeldWrites(where, storeStats.heldBytes, settings.heldBytesMax + groupBytes, swept);
       this.#lookAtReads(where, replica);
       if (replica.isLeader) this.#lookAtFollowers(where, replica, settings);
     }
@@ -97,6 +103,13 @@ export class MemoryLimits {
     this.#keeps(`node ${id}`, 'unflushed state', dirtyBytes, dirtyMax);
     // A real link lets go of what is beyond it; the simulated one counts messages alone.
     this.#keeps(`node ${id}`, 'messages that wait for a connection', queuedBytes, defaultLinkOptions.queueBytesMax);
+  }
+
+  /** A sweep removes its requests without waiting for room, so they count beyond the limit until they are written. */
+  #lookAtHeldWrites(where: string, bytes: number, bytesMax: number, swept: number): void {
+    if (bytes <= bytesMax) this.#sweptBefore.set(where, swept);
+    const requests = swept - (this.#sweptBefore.get(where) ?? 0);
+    this.#keeps(where, 'held writes', bytes, bytesMax + requests * memtableEntryCharge(deletionEntryBytes));
   }
 
   #lookAtReads(where: string, { reads }: HeldReplica): void {

@@ -247,6 +247,10 @@ export class Cluster implements Surroundings {
     this.#counts.add(what, by);
   }
 
+  countOf(what: string): number {
+    return this.#counts.of(what);
+  }
+
   note(nodeId: number, text: string): void {
     this.world.trace.mix(nodeId);
     this.world.trace.mixText(text);

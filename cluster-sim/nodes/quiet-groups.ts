@@ -25,6 +25,7 @@ const countOf: ReadonlyMap<string, string> = new Map([
   ['logboom_state_comparisons_total', 'comparisons of states without a snapshot'],
   ['logboom_retention_records_total', 'records let go by retention'],
   ['logboom_retention_deleted_batches_total', 'batches deleted physically'],
+  ['logboom_state_store_physical_deletions_total', 'deletions swept'],
 ]);
 
 /** What the server counts itself. */

@@ -27,14 +27,21 @@ interface Bytes {
   readonly messages?: number;
   readonly queued?: number;
   readonly reads?: number;
+  readonly swept?: number;
 }
 
-/** What a leader with so much in memory breaks. */
-function broken(bytes: Bytes): string | undefined {
+/** What a leader breaks that has so much in memory, at one look after another. */
+function broken(...looks: Bytes[]): string | undefined {
   const verdict = new Verdict(
     () => 0,
     () => {},
   );
+  const limits = new MemoryLimits(verdict, plan);
+  for (const bytes of looks) limits.look(leaderWith(bytes), [settings]);
+  return verdict.violation?.message;
+}
+
+function leaderWith(bytes: Bytes): Held {
   const {
     pending = 0,
     cached = 0,
@@ -45,6 +52,7 @@ function broken(bytes: Bytes): string | undefined {
     messages = 0,
     queued = 0,
     reads = 0,
+    swept = 0,
   } = bytes;
   const follower = { replica: 2, inflightBytes: sent, inflightMessages: messages } as ProgressStatus;
   const leader = {
@@ -55,14 +63,13 @@ function broken(bytes: Bytes): string | undefined {
     processor: { storeStats: { heldBytes: held, dirtyBytes: dirty } },
     raftStatus: { progress: [follower] },
   };
-  const node: Held = {
+  return {
     id: 1,
     settings,
     queuedBytes: queued,
+    swept,
     manager: { walMemory: { pendingBytes: pending, cacheBytes: cached }, replicas: [leader] },
   };
-  new MemoryLimits(verdict, plan).look(node, [settings]);
-  return verdict.violation?.message;
 }
 
 test('a node may hold what it is configured to', () => {
@@ -89,4 +96,11 @@ test.each<[string, Bytes]>([
   ['17 messages are under way', { messages: 17 }],
 ])('what goes beyond its limit is named: %s', (what, bytes) => {
   expect(broken(bytes)).toContain(what);
+});
+
+test('a sweep excuses held writes by its size, and only until they are written', () => {
+  const swept = 16_384;
+  expect(broken({}, { held: mebibyte, swept }, { held: mebibyte, swept })).toBeUndefined();
+  expect(broken({}, { held: mebibyte, swept: 100 })).toContain('held writes');
+  expect(broken({ swept }, { held: mebibyte, swept })).toContain('held writes');
 });
