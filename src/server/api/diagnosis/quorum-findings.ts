@@ -14,10 +14,12 @@ import {
   votersOf,
 } from './reports.js';
 
-const missingVotersOf = (nodes: readonly Node[], partition: Partition): Replica[] =>
-  votersOf(partition).filter(
-    (voter) => (isSilent(voter) && !isRunning(nodes, voter.nodeId)) || isIsolated(voter.nodeId, nodes),
-  );
+function missingVotersOf(nodes: readonly Node[], partition: Partition): Replica[] {
+  const voters = votersOf(partition);
+  const isDown = (voter: Replica): boolean => isSilent(voter) && !isRunning(nodes, voter.nodeId);
+  // A sole voter is its own majority, so it needs no peer connection.
+  return voters.filter((voter) => isDown(voter) || (voters.length > 1 && isIsolated(voter.nodeId, nodes)));
+}
 
 function mayHaveLeader(nodes: readonly Node[], partition: Partition): boolean {
   if (leaderNodeOf(partition) !== undefined) return true;

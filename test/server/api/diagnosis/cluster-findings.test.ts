@@ -173,6 +173,12 @@ describe('what a cluster lacks', () => {
     expect(diagnose([...lost([3], [3]), node(3, unreachable)], [whole])).toMatchObject([{ code: 'NODE_UNREACHABLE' }]);
   });
 
+  test('a sole voter keeps its majority without peer connections', () => {
+    const nodes = [[3], [3], [1, 2]].map((disconnectedPeers, at) => ({ ...node(at + 1), disconnectedPeers }));
+    const codes = diagnose(nodes, [partition(1, replica(3, 'leader'))]).map(({ code }) => code);
+    expect(codes).toEqual(['PEER_DISCONNECTED']);
+  });
+
   test('nothing', () => expect(diagnose([node(1), node(2), node(3)], [whole])).toEqual([]));
 
   test('trust in the certificate of a node that runs', () => {
