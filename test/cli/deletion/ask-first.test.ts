@@ -252,6 +252,12 @@ test('a hold below the feature level warns that there is no way back', async () 
   expect(await hold(featureLevel)).toMatchObject({ code: 0, errors: '' });
 });
 
+test('a hold that is stored succeeds, even if the level cannot be read afterwards', async () => {
+  const { featureLevel } = await served.client.cluster.membership();
+  vi.spyOn(Cluster.prototype, 'membership').mockRejectedValue(new Error('the metadata has no leader'));
+  expect(await script(`cluster set feature-level-max ${featureLevel}`)).toMatchObject({ code: 0, errors: '' });
+});
+
 test('an erasure and a purge say that they end recovery, before they ask', async () => {
   await fill('secret');
   for (const line of ['erase {topic="secret"}', 'erase purge secret'])

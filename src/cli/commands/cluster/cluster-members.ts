@@ -192,8 +192,9 @@ function writeSetting(context: CommandContext, setting: ClusterSetting): Promise
 }
 
 async function warnOfLateHold(cluster: LogboomClient['cluster'], max: number, context: CommandContext): Promise<void> {
-  const { featureLevel } = await cluster.membership({ signal: context.signal });
-  if (featureLevel <= max) return;
+  // The setting is stored by now, so a failure here must not fail the command.
+  const featureLevel = (await cluster.membership({ signal: context.signal }).catch(() => undefined))?.featureLevel;
+  if (featureLevel === undefined || featureLevel <= max) return;
   context.note(
     `warning: the feature level is ${featureLevel} already and never falls, so builds below it cannot run in this cluster`,
   );
