@@ -181,7 +181,7 @@ export class NodeRepository {
   /** A common outage does not reach a copy, so the node then tells the others that it can use the repository. */
   get isSparedByOutage(): boolean {
     const { world, objectsOutage } = this.#cluster;
-    return this.#copy !== undefined && (objectsOutage?.untilMs ?? 0) > world.nowMs;
+    return this.#copy !== undefined && this.#connection !== undefined && (objectsOutage?.untilMs ?? 0) > world.nowMs;
   }
 
   /** A cluster of one node pins that node's repository, also a mistaken one. Then the shared one is wrong for those that join. */
