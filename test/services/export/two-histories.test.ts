@@ -124,6 +124,22 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     expect(await archiveOf(original.call)).toEqual([...shared, ...undone]);
   });
 
+  test('the later one stops although a clock that is behind has given both the same append time', async () => {
+    const { place, shared, original, copy } = await twoCopies();
+    const clock = vi.spyOn(nodeClock, 'wallMs').mockReturnValue(Date.now() - 60_000);
+    const undone = await original.append('undone', 3);
+    // Another stream's entries give the copy's records other LSNs, whichever partition has them.
+    await copy.call('CreateTopic', { name: 'other', shards: 16 });
+    await copy.append('new', 5);
+    clock.mockRestore();
+    await original.flush();
+    const before = contentsOf(place);
+
+    await expect(copy.flush()).rejects.toThrow(refusal);
+    expect(contentsOf(place)).toEqual(before);
+    expect(await archiveOf(original.call)).toEqual([...shared, ...undone]);
+  });
+
   test('of two that write at once, with the same seqs a millisecond apart, one goes on', async () => {
     const { place, shared, original, copy } = await twoCopies();
     const nowMs = Date.now();

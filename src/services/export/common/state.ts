@@ -48,8 +48,11 @@ const intentSchema = z.object({
   bytes: z.int().optional(),
 });
 
-/** Identifies the record before `toSeq` by its append time. A checksum would outlive an erasure, and confirm a guess at the record. */
-export const fingerprintSchema = z.object({ toSeq: z.int(), appendMs: z.int() });
+/**
+ * Identifies the record before `toSeq` by its append time, and by its LSN because that time stands still while the clock is behind it.
+ * A checksum would outlive an erasure, and confirm a guess at the record.
+ */
+export const fingerprintSchema = z.object({ toSeq: z.int(), appendMs: z.int(), lsn: z.int().optional() });
 
 export const progressSchema = z.object({
   /** The revision rises with every step, so that only one of two racing writers succeeds. */

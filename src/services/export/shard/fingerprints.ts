@@ -18,14 +18,15 @@ export async function fingerprintAt({ replica, stream }: Shard, toSeq: number): 
   if (toSeq <= stream.firstSeq || toSeq > stream.nextSeq) return undefined;
   if (localShard(replica, stream.id).lostIn({ fromSeq: toSeq - 1, toSeq }) !== undefined) return undefined;
   const batch = await batchHolding(historyReader(replica), stream, toSeq - 1);
-  return batch && { toSeq, appendMs: Math.floor(batch.appendTimeMs) };
+  return batch && { toSeq, appendMs: Math.floor(batch.appendTimeMs), ...(batch.lsn !== 0 && { lsn: batch.lsn }) };
 }
 
-export async function compare(shard: Shard, { toSeq, appendMs }: Fingerprint): Promise<Comparison> {
+export async function compare(shard: Shard, { toSeq, appendMs, lsn }: Fingerprint): Promise<Comparison> {
   const { stream } = shard;
   if (toSeq > stream.nextSeq) return 'different';
   const own = await fingerprintAt(shard, toSeq);
   if (own === undefined) return 'unknown';
+  if (lsn !== undefined && own.lsn !== undefined && lsn !== own.lsn) return 'different';
   return own.appendMs === Math.floor(appendTimeOf(stream, toSeq - 1, appendMs)) ? 'same' : 'different';
 }
 

@@ -5,8 +5,9 @@
 import { crc32 } from 'node:zlib';
 import { isObjectStoreError, type ObjectStore } from '../../../core/object-store/index.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
-import { objectName, type IndexedRange } from '../files/names.js';
+import { claimName, objectName, type IndexedRange } from '../files/names.js';
 import { entriesFrom, readEntry } from '../files/stored-histories.js';
+import { readClaim } from '../locations/claims.js';
 import { unusable } from '../locations/stores.js';
 import { rebuildFile, type ExportInput } from './cutting.js';
 import { compare, type Comparison } from './fingerprints.js';
@@ -103,11 +104,18 @@ async function judge(
   const { toSeq, lastAppendMs: appendMs } = entry;
   const verdict = await (toSeq > history.endSeq
     ? compareUpToFork(source, history, entry)
-    : compare(source, { toSeq, appendMs }));
+    : compareEnd(source, history, entry));
   if (verdict !== 'unknown') return verdict;
   if (source.expectsObjects) return 'same';
   const name = objectName(definition.spec, history, entry, appendMs);
   return (await hasObject(store, name, signal)) ? 'different' : 'same';
+}
+
+/** An index entry has only the append time of its last record. The range's claim, if there is one, has the LSN too. */
+async function compareEnd(source: OwnershipInput, history: ShardHistory, entry: IndexedRange): Promise<Comparison> {
+  const { fromSeq, toSeq, lastAppendMs: appendMs } = entry;
+  const claim = await readClaim(source.store, claimName(history, fromSeq), source.signal).catch(unlessArchived);
+  return compare(source, { ...(claim?.toSeq === toSeq && claim), toSeq, appendMs });
 }
 
 /**

@@ -117,8 +117,11 @@ export class ShardStep {
     const source = this.#source(stream);
     const { store, signal } = source;
     const built = await buildFile(source, history, seq);
-    // The stream is not asked, because retention may have deleted the file's records by now.
-    const last = { toSeq: built.toSeq, appendMs: built.lastAppendMs };
+    // Retention may have deleted the file's records by now, and the file is stored all the same.
+    const found = await fingerprintAt(source, built.toSeq).catch((error: unknown) => {
+      if (!isLogboomError(error)) throw error;
+    });
+    const last = { ...found, toSeq: built.toSeq, appendMs: built.lastAppendMs };
     // The next attempt looks at the claim that was faster.
     if (!(await putClaim(store, claimName(history, seq), last, signal))) return false;
     const position = { epoch: stream.epoch, seq };
