@@ -1,5 +1,5 @@
 /** Two copies of a node export to one location: a backup that is put back, and a clone. */
-import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -67,6 +67,11 @@ const contentsOf = (place: string): Record<string, string> =>
       .map((entry) => path.join(entry.parentPath, entry.name))
       .map((file) => [file, readFileSync(file, 'hex')]),
   );
+
+const lastClaimIn = (place: string): string =>
+  Object.keys(contentsOf(path.join(place, '_logboom', 'claims')))
+    .sort()
+    .at(-1)!;
 
 async function archiveOf(call: Call, archive = name): Promise<string[]> {
   const { batches } = await call('ReadArchive', { archive, topic: 't', acceptCodecs: [] });
@@ -157,7 +162,7 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
   });
 
   test.runIf(isSoak)(
-    'a claim has no checksum, so records of the same seqs and millisecond share the first file',
+    'a claim has no checksum, so without an LSN records of the same seqs and millisecond share the first file',
     async () => {
       const { place, shared, original, copy } = await twoCopies();
       const appendMs = Date.now();
@@ -166,14 +171,25 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
       await copy.append('two', 3);
       clock.mockRestore();
       await original.flush();
+      const claim = lastClaimIn(place);
+      const { lsn, ...rest } = JSON.parse(readFileSync(claim, 'utf8')) as { lsn: number };
+      expect([rest, lsn > 0]).toEqual([{ toSeq: 7, appendMs }, true]);
+      writeFileSync(claim, JSON.stringify(rest));
       await copy.flush();
       expect(linesIn(place)).toEqual([...shared, ...first].sort());
-      const claim = Object.keys(contentsOf(path.join(place, '_logboom', 'claims')))
-        .sort()
-        .at(-1)!;
-      expect(JSON.parse(readFileSync(claim, 'utf8'))).toEqual({ toSeq: 7, appendMs });
     },
   );
+
+  test('a damaged claim of a finished file does not stop an adoption', async () => {
+    const { root, place, shared, original } = await twoCopies();
+    await original.flush();
+    writeFileSync(lastClaimIn(place), '{');
+    await original.call('DeleteExport', { name });
+    await original.call('CreateExport', { definition: definitionIn(root), adopt: true });
+    const later = await original.append('later', 1);
+    await original.flush();
+    expect(await archiveOf(original.call)).toEqual([...shared, ...later]);
+  });
 
   test.each(['_logboom/index/', 'date='])('a file that was interrupted at %s is left to its writer', async (folder) => {
     const { place, shared, original, copy } = await twoCopies();

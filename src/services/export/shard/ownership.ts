@@ -4,7 +4,7 @@
  */
 import { crc32 } from 'node:zlib';
 import { isObjectStoreError, type ObjectStore } from '../../../core/object-store/index.js';
-import type { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import { claimName, objectName, type IndexedRange } from '../files/names.js';
 import { entriesFrom, readEntry } from '../files/stored-histories.js';
 import { readClaim } from '../locations/claims.js';
@@ -111,10 +111,12 @@ async function judge(
   return (await hasObject(store, name, signal)) ? 'different' : 'same';
 }
 
-/** An index entry has only the append time of its last record. The range's claim, if there is one, has the LSN too. */
+/** An index entry has only the append time of its last record. The range's claim, if it can be read, has the LSN too. */
 async function compareEnd(source: OwnershipInput, history: ShardHistory, entry: IndexedRange): Promise<Comparison> {
   const { fromSeq, toSeq, lastAppendMs: appendMs } = entry;
-  const claim = await readClaim(source.store, claimName(history, fromSeq), source.signal).catch(unlessArchived);
+  const claim = await readClaim(source.store, claimName(history, fromSeq), source.signal).catch((error: unknown) =>
+    isLogboomError(error, 'EXPORT_LOCATION_UNUSABLE') ? undefined : unlessArchived(error),
+  );
   return compare(source, { ...(claim?.toSeq === toSeq && claim), toSeq, appendMs });
 }
 
