@@ -31,8 +31,8 @@ export interface Held {
   readonly settings: NodeSettings;
   /** What waits for the connection to one other node, at most. */
   readonly queuedBytes: number;
-  /** How many deletions the sweeps of all stores have executed so far. */
-  readonly swept: number;
+  /** How many deletions the sweeps of each partition have executed so far. */
+  readonly swept: ReadonlyMap<number, number>;
   readonly manager: {
     readonly walMemory: { readonly pendingBytes: number; readonly cacheBytes: number };
     readonly replicas: readonly HeldReplica[];
@@ -89,7 +89,12 @@ export class MemoryLimits {
       const where = `node ${id}, partition ${partitionId}`;
       dirtyBytes += storeStats.dirtyBytes;
       this.#keeps(where, 'proposals', proposals.pending.bytes, settings.proposalBytesMax + this.#commandBytes);
-      this.#lookAtHeldWrites(where, storeStats.heldBytes, settings.heldBytesMax + groupBytes, swept);
+      this.#lookAtHeldWrites(
+        where,
+        storeStats.heldBytes,
+        settings.heldBytesMax + groupBytes,
+        swept.get(partitionId) ?? 0,
+      );
       this.#lookAtReads(where, replica);
       if (replica.isLeader) this.#lookAtFollowers(where, replica, settings);
     }

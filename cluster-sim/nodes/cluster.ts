@@ -247,10 +247,6 @@ export class Cluster implements Surroundings {
     this.#counts.add(what, by);
   }
 
-  countOf(what: string): number {
-    return this.#counts.of(what);
-  }
-
   note(nodeId: number, text: string): void {
     this.world.trace.mix(nodeId);
     this.world.trace.mixText(text);

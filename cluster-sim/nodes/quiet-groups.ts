@@ -25,14 +25,21 @@ const countOf: ReadonlyMap<string, string> = new Map([
   ['logboom_state_comparisons_total', 'comparisons of states without a snapshot'],
   ['logboom_retention_records_total', 'records let go by retention'],
   ['logboom_retention_deleted_batches_total', 'batches deleted physically'],
-  ['logboom_state_store_physical_deletions_total', 'deletions swept'],
 ]);
 
-/** What the server counts itself. */
-export function quietMetrics(cluster: Surroundings): Metrics {
+/** What the server counts itself. `swept` gets the deletions that sweeps have executed, by partition. */
+export function quietMetrics(cluster: Surroundings, swept: Map<number, number>): Metrics {
   return {
     ...noMetrics,
     counter: (name, help) => {
+      if (name === 'logboom_state_store_physical_deletions_total') {
+        return {
+          add: (value, labels) => {
+            const partitionId = Number(labels?.['partition']);
+            swept.set(partitionId, (swept.get(partitionId) ?? 0) + value);
+          },
+        };
+      }
       const counted = countOf.get(name);
       return counted === undefined ? noMetrics.counter(name, help) : { add: (value) => cluster.count(counted, value) };
     },

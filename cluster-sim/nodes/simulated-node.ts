@@ -35,6 +35,8 @@ const supervisorMs = 1000;
 
 export class SimulatedNode implements Machine {
   readonly id: number;
+  /** How many deletions the sweeps of each partition have executed here. */
+  readonly swept = new Map<number, number>();
   readonly clock: NodeClock;
   readonly disk: SimulatedDisk;
   readonly stores: SimulatedStoreProvider;
@@ -283,7 +285,7 @@ export class SimulatedNode implements Machine {
           this.#cluster.verdict.broken('sound-disks-are-trusted', `node ${this.id}: ${message}`);
         if (loggedBug.test(message)) this.#cluster.verdict.broken('assertion', `node ${this.id}: ${message}`);
       }),
-      metrics: quietMetrics(this.#cluster),
+      metrics: quietMetrics(this.#cluster, this.swept),
     };
   }
 

@@ -6,10 +6,6 @@ export class Counts {
     this.#counts.set(what, (this.#counts.get(what) ?? 0) + by);
   }
 
-  of(what: string): number {
-    return this.#counts.get(what) ?? 0;
-  }
-
   /** Sorted by name. */
   get all(): Record<string, number> {
     return Object.fromEntries([...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1)));

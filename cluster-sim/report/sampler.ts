@@ -48,8 +48,7 @@ export class Sampler {
     );
     const running = nodes.filter((node) => node.isUp && !node.clock.isPaused);
     const settings = nodes.map((node) => node.settings);
-    const swept = this.#cluster.countOf('deletions swept');
-    for (const { id, manager, settings: own } of running) {
+    for (const { id, manager, settings: own, swept } of running) {
       if (manager === undefined) continue;
       const queuedBytes = fabric.at(id)?.queuedBytes ?? 0;
       this.#memoryLimits.look({ id, manager, settings: own, queuedBytes, swept }, settings);

@@ -67,7 +67,10 @@ function leaderWith(bytes: Bytes): Held {
     id: 1,
     settings,
     queuedBytes: queued,
-    swept,
+    swept: new Map([
+      [1, swept],
+      [2, 1_000_000],
+    ]),
     manager: { walMemory: { pendingBytes: pending, cacheBytes: cached }, replicas: [leader] },
   };
 }
