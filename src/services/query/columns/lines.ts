@@ -8,12 +8,15 @@ import { computed, perBlock, type ColumnOf } from './derived.js';
 export interface Lines {
   /** Whether the block's lines are known to be as they are stored, so that the segment's columns describe them. */
   areStored(rows: BlockRows): boolean;
+  /** Whether `areStored` holds, or may hold once the block's lines have been read. */
+  mayBeStored(rows: BlockRows): boolean;
   /** Returns the columns of the parser's fields, with its failure under `__error__`. */
   parsedBy(parser: StageParser): (name: string) => ColumnOf;
 }
 
 export const storedLines: Lines = {
   areStored: () => true,
+  mayBeStored: () => true,
   parsedBy: (parser) => (name) => (rows) => rows.parsedColumn(parser, name),
 };
 
@@ -25,6 +28,7 @@ export function changedLines(before: Lines, change: (line: LineBytes) => LineByt
   const areStored = (rows: BlockRows): boolean => factsOf(rows).areStored;
   return {
     areStored,
+    mayBeStored: (rows) => (rows.readsLines ? areStored(rows) : sign !== undefined && before.mayBeStored(rows)),
     parsedBy(parser) {
       const unchanged = storedLines.parsedBy(parser);
       const changed = before.parsedBy({ ...parser, required: undefined, read: (line) => parser.read(change(line)) });
@@ -40,6 +44,7 @@ export function changedLines(before: Lines, change: (line: LineBytes) => LineByt
 /** Lines that a template has made are parsed once for each distinct text. */
 export const linesOfColumn = (column: ColumnOf): Lines => ({
   areStored: () => false,
+  mayBeStored: () => false,
   parsedBy: (parser) => (name) => computed([column], ([text = '']) => fieldOf(parser, lineOf(text), name)),
 });
 

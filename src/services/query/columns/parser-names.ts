@@ -52,7 +52,8 @@ export function fieldsOf(stage: Stage, place: StagePosition, parser: StageParser
     },
     list: (rows) => parser.names ?? (lines.areStored(rows) ? rows.fieldNames(type) : undefined),
     step(rows, run) {
-      if (lines.areStored(rows)) leaveUnknown(rows, run, rows.group.column(type, errorLabel));
+      // A run whose rows have all passed does not take this step again after the lines have been read.
+      if (lines.mayBeStored(rows)) leaveUnknown(rows, run, rows.group.column(type, errorLabel));
     },
   };
 }

@@ -380,6 +380,16 @@ it('leaves a line to the parser whose nested keys are far longer than itself', a
   }
 });
 
+it.each([
+  ['text after the object', '{"n":2,"a":1,"a":1} rest'],
+  ['long nested keys', `{"${'x'.repeat(500)}":{${times(100, (at) => `"k${at}":1`).join()}},"n":2}`],
+])('finds the fields after `decolorize` in a line that the columns leave out: %s', async (_, value) => {
+  const batches = [batchOf(0, [{ value, timeNanos: 500_000_000n }])];
+  const { segment } = writeBatches(folder, batches);
+  await compare(segment, batches, samplesOf('sum(sum_over_time({} | decolorize | json | unwrap n [1s]))'));
+  await compare(segment, batches, samplesOf('sum by (n) (count_over_time({} | decolorize | json [1s]))'));
+});
+
 describe('a query reads no text', () => {
   const lines = times(3000, (at) => ({
     value: [
