@@ -150,7 +150,8 @@ test.each([
     );
     const property = fc.asyncProperty(mixes, async (mix) => {
       const records = mix.map((each) => recordOf('', each));
-      const times = Math.floor((bytesMax - 100) / (encodeRecords(records).length + 2 * records.length));
+      // A longer offset delta can also add a byte to the record's length.
+      const times = Math.floor((bytesMax - 100) / (encodeRecords(records).length + 3 * records.length));
       await expectStored(Array.from({ length: times }, () => records).flat());
     });
     await fc.assert(property, { numRuns: rounds(3, 30), endOnFailure: true });
